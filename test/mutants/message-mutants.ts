@@ -67,4 +67,13 @@ export const messageMutants: readonly Mutant[] = [
     tests: ['test/raft/bootstrap.test.ts'],
     breaks: /a voter with a copied data folder is reported/,
   },
+  {
+    id: 'MSG08',
+    bug: 'an error in the decoder of a request ends the node',
+    file: 'src/api/server/methods.ts',
+    find: '      try {\n        const decoded = request.decode(ownedRequest);',
+    replace: '      const decoded = request.decode(ownedRequest);\n      try {',
+    tests: ['test/api/server/service-table.test.ts'],
+    breaks: /an error in a request decoder ends the call with INTERNAL/,
+  },
 ];

@@ -23,8 +23,8 @@ export const requestBytesMaxDefault = 64 * 1024;
 export type UnaryOutcome<Reply> = Result<Reply, ApiProblem> | Promise<Result<Reply, ApiProblem>>;
 
 /**
- * Implements a unary method. If `handle` throws an error, the client gets the status INTERNAL. An InvariantError ends
- * the process.
+ * Implements a unary method. If the decoder or `handle` throws an error, the client gets the status INTERNAL. An
+ * InvariantError ends the process.
  */
 export function unaryMethod<Request, Reply>(
   request: Pick<Codec<Request>, 'decode'>,
@@ -35,9 +35,9 @@ export function unaryMethod<Request, Reply>(
   return (call, host) => {
     const { context, incoming, stream } = call;
     const respond = async (ownedRequest: Uint8Array): Promise<Result<OwnedParts, ApiProblem>> => {
-      const decoded = request.decode(ownedRequest);
-      if (!decoded.ok) return refused(undecodable(context.method, decoded.problem));
       try {
+        const decoded = request.decode(ownedRequest);
+        if (!decoded.ok) return refused(undecodable(context.method, decoded.problem));
         const outcome = await handle(context, decoded.value);
         return outcome.ok ? ok([reply.encode(outcome.value)]) : outcome;
       } catch (fault) {

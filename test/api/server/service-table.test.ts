@@ -134,6 +134,17 @@ test('a fault of the node ends the call with INTERNAL, is logged, and stops noth
   expect(server.host.bugs).toEqual([]);
 });
 
+test('an error in a request decoder ends the call with INTERNAL, and does not end the process', async () => {
+  const decode = (): never => {
+    throw new RangeError('Invalid time value');
+  };
+  const methods = { Echo: unaryMethod({ decode }, healthRequestCodec, () => ok({ service: '' })) };
+  const server = new TestServer([{ ...echo(), methods }]);
+  const { status } = await server.callUnary(path, hello);
+  expect(server.host.bugs).toEqual([]);
+  expect(detailsOf(status).reason).toBe('INTERNAL');
+});
+
 test('an invariant violation in a handler reaches the host', async () => {
   const server = new TestServer([
     echo((_context, text) => {
