@@ -127,7 +127,9 @@ export function decideUpdateFeatures(
   return ok({ answer: { type: 'features-updated' }, records });
 }
 
-export function checkMetadataLevel(image: MetadataImage, level: number): Result<void, MetadataRefusal> {
+export type LevelTooLow = Extract<MetadataRefusal, { type: 'feature-level-too-low' }>;
+
+export function checkMetadataLevel(image: MetadataImage, level: number): Result<void, LevelTooLow> {
   if (hasMetadataLevel(image, level)) return ok(undefined);
   const current = image.features.get('metadata') ?? 0;
   return refused({ type: 'feature-level-too-low', name: 'metadata', level, current });

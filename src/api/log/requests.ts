@@ -28,6 +28,7 @@ import type {
 } from '../../wire/api/log-values.ts';
 import type { CatchUpRate } from '../../wire/api/node-admin.ts';
 import { internalTopicProblem } from '../metadata/client.ts';
+import { findLevelProblem } from '../metadata/problems.ts';
 import { checkAccess, findTopicProblem } from '../server/access.ts';
 import type { ReadLimiter } from '../server/read-limiter.ts';
 import type { OpenStreams } from '../server/open-streams.ts';
@@ -278,18 +279,6 @@ export function findConditionProblem(
   return expectedEndOffset === undefined
     ? undefined
     : findLevelProblem(image, expectedEndOffsetLevel, 'expected_end_offset');
-}
-
-/**
- * Returns an error if the feature `metadata` has a lower level than `level`. `what` is the name of the method or field
- * that needs this level.
- */
-export function findLevelProblem(image: MetadataImage, level: number, what: string): PartitionError | undefined {
-  if (hasMetadataLevel(image, level)) return undefined;
-  return {
-    error: 'invalid-request',
-    message: `${what} needs level ${level} of the feature metadata; upgrade all nodes, then raise the level with UpdateFeatures`,
-  };
 }
 
 /**

@@ -3,7 +3,6 @@ import { uniqueIdFromBytes } from '../../base/ids.ts';
 import { logIndex, nextIndex, type LogIndex } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import { findTopic, type MetadataCommand, type TopicRef } from '../../metadata/commands.ts';
-import { checkMetadataLevel } from '../../metadata/decide-configs.ts';
 import { groupConfigsLevel } from '../../metadata/features.ts';
 import { groupsTopic, isInternalTopic, type MetadataAnswer, type MetadataImage } from '../../metadata/image.ts';
 import { placementBrokers } from '../../metadata/leader-election.ts';
@@ -17,7 +16,7 @@ import { replyWaitMs } from '../server/call-timeout.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import type { RequestContext } from '../server/request-context.ts';
 import { checkCommand } from './command-access.ts';
-import { metadataProblem, requestIdReused, unknownTopic, type FieldPaths } from './problems.ts';
+import { findLevelProblem, metadataProblem, requestIdReused, unknownTopic, type FieldPaths } from './problems.ts';
 
 /**
  * Clients can change the configs of internal topics, but cannot create or delete internal topics or add partitions to
@@ -50,11 +49,9 @@ export function internalTopicProblem(name: string, next: string): ApiProblem {
  * Rejects configs of a group until the feature `metadata` has the level `groupConfigsLevel`. Before this level, the
  * controller may ignore the name of the group, and change the configs of the cluster.
  */
-function findScopeProblem(image: MetadataImage, { command, paths }: MetadataChangeRequest): ApiProblem | undefined {
+function findScopeProblem(image: MetadataImage, command: MetadataCommand): ApiProblem | undefined {
   if (command.type !== 'update-configs' || command.resource.scope !== 'group') return undefined;
-  const level = checkMetadataLevel(image, groupConfigsLevel);
-  if (level.ok) return undefined;
-  return metadataProblem({ type: 'refused', problem: level.problem, revision: image.revision }, paths);
+  return findLevelProblem(image, groupConfigsLevel, 'a config of a group');
 }
 
 const brokerStartMsMax = 2_000;
@@ -146,7 +143,7 @@ export class MetadataClient {
     const image = known.value;
     const allowed = checkCommand(context, image, command);
     if (!allowed.ok) return allowed;
-    const problem = findInternalTopicProblem(image, command) ?? findScopeProblem(image, request);
+    const problem = findInternalTopicProblem(image, command) ?? findScopeProblem(image, command);
     if (problem !== undefined) return refused(problem);
     const changed = await this.#change(context, type, request);
     const isTrial = 'validateOnly' in command && command.validateOnly;

@@ -6,8 +6,10 @@ import type { TopicId } from '../../base/ids.ts';
 import { suggestion } from '../../base/nearest-name.ts';
 import { quoted, shortened } from '../../base/status.ts';
 import { configDefinitions } from '../../metadata/configs.ts';
+import { checkMetadataLevel, type LevelTooLow } from '../../metadata/decide-configs.ts';
 import { canLower, featureDefinitions } from '../../metadata/features.ts';
 import type { MetadataRefusal, TopicRef } from '../../metadata/commands.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
 import type { MetadataReply } from '../../quorum/metadata-quorum.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import { refusalProblem } from '../quorum/problems.ts';
@@ -149,6 +151,25 @@ function configProblem(problem: ConfigRefusal, paths: FieldPaths): ApiProblem {
   }
 }
 
+/**
+ * Returns an error if the feature `metadata` has a lower level than `level`. `what` names the method, field or change
+ * that needs this level.
+ */
+export function findLevelProblem(image: MetadataImage, level: number, what: string): ApiProblem | undefined {
+  const checked = checkMetadataLevel(image, level);
+  return checked.ok ? undefined : levelTooLow(what, checked.problem);
+}
+
+function levelTooLow(what: string, { name, level, current }: LevelTooLow): ApiProblem {
+  return {
+    error: 'invalid-request',
+    message:
+      `${what} needs level ${level} of the feature ${name}, but the cluster has level ${current}; ` +
+      'upgrade all nodes, then raise the level with UpdateFeatures',
+    metadata: { feature: name, level: String(level) },
+  };
+}
+
 type FeatureRefusal = Extract<
   MetadataRefusal,
   { type: 'unknown-feature' | 'unsupported-feature-level' | 'feature-level-too-low' | 'downgrade-not-allowed' }
@@ -175,13 +196,7 @@ function featureProblem(problem: FeatureRefusal): ApiProblem {
       };
     }
     case 'feature-level-too-low':
-      return {
-        error: 'invalid-request',
-        message:
-          `this change needs level ${problem.level} of the feature ${name}, but the cluster has level ` +
-          `${problem.current}; upgrade all nodes, then raise the level with UpdateFeatures`,
-        metadata: { feature: name, level: String(problem.level) },
-      };
+      return levelTooLow('this change', problem);
     case 'downgrade-not-allowed': {
       const definition = featureDefinitions.find((feature) => feature.name === name);
       return {

@@ -28,7 +28,8 @@ import { ensureGroupsTopic, ensureTransactionsTopic, groupsTopicMissing } from '
 import { checkSubscription } from '../group/requests.ts';
 import { produceMethod, type LeaderMethod } from '../log/leader-client.ts';
 import { batchProblem } from '../log/problems.ts';
-import { findConditionProblem, findLevelProblem, producedBytes, type LogCall } from '../log/requests.ts';
+import { findConditionProblem, producedBytes, type LogCall } from '../log/requests.ts';
+import { findLevelProblem } from '../metadata/problems.ts';
 import { internalTopicProblem } from '../metadata/client.ts';
 import { checkAccess, findTopicProblem } from '../server/access.ts';
 import { replyDeadlineMs } from '../server/call-timeout.ts';
