@@ -13,6 +13,9 @@ export interface Undecodable {
 
 export interface Codec<Value> {
   encode(value: Value): Uint8Array;
-  /** The returned value may refer to the memory of `ownedBytes`, so the caller must not change these bytes. */
-  decode(ownedBytes: Uint8Array): Result<Value, Undecodable>;
+  /**
+   * The returned value may refer to the memory of `ownedBytes`, so the caller must not change these bytes. `fieldsMax`
+   * limits the number of fields in the message, including the fields of nested messages.
+   */
+  decode(ownedBytes: Uint8Array, fieldsMax?: number): Result<Value, Undecodable>;
 }

@@ -5,9 +5,10 @@
 import { ok, refused, type OutOfRange, type Result } from '../base/result.ts';
 import { quoted, shortened } from '../base/status.ts';
 import type { Codec, Undecodable } from '../ports/codec.ts';
+import protobuf from './protobuf-runtime.ts';
 
 interface MessageType<Wire> {
-  decode(bytes: Uint8Array): Wire;
+  decode(bytes: Uint8Array | protobuf.Reader): Wire;
 }
 
 export interface EncodableType<Properties, Wire> extends MessageType<Wire> {
@@ -36,7 +37,28 @@ export function messageCodec<Properties, Wire, Value>(
 ): Codec<Value> {
   return {
     encode: (value) => type.encode(toWire(value)).finish(),
-    decode: (ownedBytes) => decodeMessage(type, ownedBytes, fromWire),
+    decode(ownedBytes, fieldsMax = Infinity) {
+      // A field has at least two bytes, so a short message cannot have too many fields.
+      const mayHaveTooMany = ownedBytes.length > 2 * fieldsMax;
+      return decodeMessage(mayHaveTooMany ? withFieldLimit(type, fieldsMax) : type, ownedBytes, fromWire);
+    },
+  };
+}
+
+/** Counts the fields while the generated code reads them. A check after the decoding could not limit its cost. */
+function withFieldLimit<Wire>(type: MessageType<Wire>, fieldsMax: number): MessageType<Wire> {
+  return {
+    decode(bytes) {
+      const reader = protobuf.Reader.create(bytes as Uint8Array);
+      const readTag = reader.tag.bind(reader);
+      let fields = 0;
+      reader.tag = () => {
+        fields += 1;
+        if (fields > fieldsMax) throw new RangeError(`the message has more than ${fieldsMax} fields`);
+        return readTag();
+      };
+      return type.decode(reader);
+    },
   };
 }
 

@@ -30,7 +30,7 @@ import {
   type LogServiceContext,
 } from './requests.ts';
 import type { AdmittedCall, Method, ServiceHost } from '../server/services.ts';
-import { undecodable } from '../server/methods.ts';
+import { requestFieldsMax, undecodable } from '../server/methods.ts';
 
 const subscriptionsMax = partitionsPerRequestMax;
 /** Maximum number of reads of one stream that are running or have unsent batches. */
@@ -95,7 +95,7 @@ class FetchStream implements StreamHandlers, OpenStream {
     if (this.#isClosed) return;
     const { context, stream } = this.#call;
     stream.release(ownedMessage.length);
-    const call = fetchStreamRequestCodec.decode(ownedMessage);
+    const call = fetchStreamRequestCodec.decode(ownedMessage, requestFieldsMax);
     if (!call.ok) return this.refuse(undecodable(context.method, call.problem));
     for (const partition of call.value.unsubscribe) this.#end(this.#subscriptions.get(nameOf(partition)));
     for (const request of call.value.subscribe) this.#subscribe(request);

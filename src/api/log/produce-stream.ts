@@ -12,7 +12,7 @@ import { statusOfProblem, type ApiProblem } from '../server/problems.ts';
 import type { OpenStream } from '../server/open-streams.ts';
 import { produce, type LogServiceContext } from './requests.ts';
 import type { AdmittedCall, Method, ServiceHost } from '../server/services.ts';
-import { undecodable } from '../server/methods.ts';
+import { requestFieldsMax, undecodable } from '../server/methods.ts';
 
 const requestsWaitingMax = 4096;
 /**
@@ -85,7 +85,7 @@ class ProduceStream implements StreamHandlers, OpenStream {
   onMessage(ownedMessage: Uint8Array): void {
     if (this.#isClosed) return;
     const { context } = this.#call;
-    const call = produceStreamRequestCodec.decode(ownedMessage);
+    const call = produceStreamRequestCodec.decode(ownedMessage, requestFieldsMax);
     if (!call.ok) return this.refuse(undecodable(context.method, call.problem));
     const host = this.#options.find();
     if (!host.ok) return this.refuse(host.problem);

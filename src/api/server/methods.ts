@@ -19,6 +19,13 @@ import type { AdmittedCall, Method, ServiceHost } from './services.ts';
 export const requestArrivalMsMax = 30_000;
 /** Maximum size of a request, except for methods that receive records. */
 export const requestBytesMaxDefault = 64 * 1024;
+/** Maximum size of the request of a method with a stream of responses. The request can list many topics. */
+const streamRequestBytesMax = 1024 * 1024;
+/**
+ * Maximum number of fields in a request. Two bytes can encode an empty nested message, so without this limit a large
+ * request could create millions of objects, and block the node for seconds.
+ */
+export const requestFieldsMax = 250_000;
 
 export type UnaryOutcome<Reply> = Result<Reply, ApiProblem> | Promise<Result<Reply, ApiProblem>>;
 
@@ -36,7 +43,7 @@ export function unaryMethod<Request, Reply>(
     const { context, incoming, stream } = call;
     const respond = async (ownedRequest: Uint8Array): Promise<Result<OwnedParts, ApiProblem>> => {
       try {
-        const decoded = request.decode(ownedRequest);
+        const decoded = request.decode(ownedRequest, requestFieldsMax);
         if (!decoded.ok) return refused(undecodable(context.method, decoded.problem));
         const outcome = await handle(context, decoded.value);
         return outcome.ok ? ok([reply.encode(outcome.value)]) : outcome;
@@ -197,7 +204,11 @@ export function serverStreamMethod<Request>(
     return {
       onMessage(ownedMessage) {
         stream.release(ownedMessage.length);
-        const request = codec.decode(ownedMessage);
+        if (ownedMessage.length > streamRequestBytesMax)
+          return refuse(
+            tooLarge({ method: context.method, bytes: ownedMessage.length, bytesMax: streamRequestBytesMax }),
+          );
+        const request = codec.decode(ownedMessage, requestFieldsMax);
         if (!request.ok) refuse(undecodable(context.method, request.problem));
         else if (call !== undefined) refuse(malformed(context.method, 'the call contains more than one message'));
         else call = new StreamedCall(admitted, request.value, host);
