@@ -116,7 +116,12 @@ async function callCoordinator(
   const partition = findTransactionCoordinator(image.value, transactionalId)?.key;
   if (partition === undefined) return refused(unknownId(transactionalId));
   const deadlineMs = replyDeadlineMs(context.deadlineAtMs, clock);
-  return leaders.call(method, { context, partition, deadlineMs, makeRequest: () => transactionalId });
+  const reply = await leaders.call(method, { context, partition, deadlineMs, makeRequest: () => transactionalId });
+  if (method === abortMethod) {
+    const result = reply.ok ? 'done' : reply.problem.error;
+    context.audit?.onChange(context, { change: 'abort-transaction', object: transactionalId, result });
+  }
+  return reply;
 }
 
 async function listTransactions(
