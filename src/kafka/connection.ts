@@ -115,6 +115,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   #throttleTimer: Timer | undefined;
   /** True if the connection ends after the responses to all received requests. */
   #isEnding = false;
+  #isNodeStopping = false;
   #isClosed = false;
 
   constructor(node: ConnectionContext, incoming: IncomingStream, stream: AcceptedStream) {
@@ -185,7 +186,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     this.#sendReplies();
   }
 
-  /** The client sends no more requests, but can still receive responses. */
+  /** The client sends no more requests, but can still receive responses. Its quota still applies. */
   onEnd(): void {
     this.#end();
   }
@@ -205,7 +206,9 @@ class KafkaConnection implements StreamHandlers, OpenStream {
 
   /** Closes the connection, because the node is stopping. The client then continues with other brokers. */
   refuse(): void {
+    this.#isNodeStopping = true;
     this.#end();
+    this.#startNext();
   }
 
   /** Sends the responses to the requests that have started, and then closes the connection. */
@@ -236,7 +239,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   }
 
   #startNext(): void {
-    if (this.#throttleTimer !== undefined && !this.#isEnding) return;
+    if (this.#throttleTimer !== undefined && !this.#isNodeStopping) return;
     for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
       const [first] = this.#started;
       if (first !== undefined && !(first.served.isConcurrent && next.served.isConcurrent)) return;
@@ -283,7 +286,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     }
     if (this.#isClosed) return;
     this.#startNext();
-    if (this.#isEnding && this.#started.size === 0) this.#close(statusOk);
+    if (this.#isEnding && this.#started.size + this.#waiting.length === 0) this.#close(statusOk);
   }
 
   #callOf({ served, cancellation }: OpenRequest, { version, clientId }: RequestHeader): KafkaCall {

@@ -85,6 +85,8 @@ export class RequestThrottle implements TransferQuotas {
     this.delayMs = Math.max(this.delayMs, this.#quotas.requestDelayMs(context, image));
   }
 
+  findProblem: TransferQuotas['findProblem'] = (...question) => this.#quotas.findProblem(...question);
+
   charge(requester: Pick<RequestContext, 'identity'>, image: Pick<MetadataImage, 'quotas'>, transfer: Transfer) {
     this.delayMs = Math.max(this.delayMs, this.#quotas.transferDelayMs(requester, image, transfer));
     return undefined;

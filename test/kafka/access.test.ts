@@ -434,6 +434,19 @@ test('a response contains the time for which the user must wait, and the connect
   await setQuota({ user: 'alice' });
 });
 
+test('the quota still applies after a client has closed its sending side', async () => {
+  await setQuota({ user: 'alice', requestsPerSecond: 2 });
+  const client = connectAs(alice);
+  const request = encodeRequest(metadataApi, { version: 9, correlationId: 1, clientId: 'test' }, allTopics);
+  for (let count = 1; count <= 10; count += 1) client.stream.send(request);
+  client.stream.end();
+  await cluster.run(1_000);
+  expect(client.messages.length).toBeLessThan(7);
+  await cluster.run(10_000, () => client.status !== undefined);
+  expect([client.messages.length, client.status?.name]).toEqual([10, 'ok']);
+  await setQuota({ user: 'alice' });
+});
+
 test('a user cannot use more connections than its quota allows', () => {
   const quota = { user: '*', produceBytesPerSecond: undefined, fetchBytesPerSecond: undefined, connectionsMax: 1 };
   const quotas = OrderedMap.empty<string, Quota>().edit();

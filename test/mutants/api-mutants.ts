@@ -114,8 +114,8 @@ const streamPlans: readonly Plan[] = [
     id: 'A13',
     bug: 'a fetch stream reads more than the credit of its client',
     file: 'src/api/log/fetch-stream.ts',
-    find: 'Math.min(wanted, batchesBytesMax(this.#options), creditBytes)',
-    replace: 'Math.min(wanted, batchesBytesMax(this.#options))',
+    find: '...this.#options }), creditBytes)',
+    replace: '...this.#options }))',
     breaks: /a blocked reader delays only/,
   },
   {

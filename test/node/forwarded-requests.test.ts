@@ -6,15 +6,7 @@ import type { Identity } from '../../src/base/identity.ts';
 import { nodeId } from '../../src/base/ids.ts';
 import { logIndex } from '../../src/base/positions.ts';
 import { metadataRecordsRequestCodec } from '../../src/wire/api/metadata-records.ts';
-import { publishRequestCodec, publishResponseCodec } from '../../src/wire/api/records.ts';
-import {
-  setQuotaRequestCodec,
-  setQuotaResponseCodec,
-  updateAclsRequestCodec,
-  updateAclsResponseCodec,
-} from '../../src/wire/api/security.ts';
-import { createTopicRequestCodec, createTopicResponseCodec } from '../../src/wire/api/topics.ts';
-import { topicNamed } from '../api/admin-server.ts';
+import { updateAclsRequestCodec, updateAclsResponseCodec } from '../../src/wire/api/security.ts';
 import { ClusterHarness } from './cluster-harness.ts';
 
 const codecsOfAcls = [updateAclsRequestCodec, updateAclsResponseCodec] as const;
@@ -51,40 +43,4 @@ test('a stream through a node without a vote ends after the ACL of its client is
   await cluster.run(1_000, () => records.status !== undefined);
   expect(records.status?.name).toBe('permission-denied');
   expect(records.messages).toHaveLength(length);
-});
-
-test('the quota of a user applies to every partition, even if another node leads the partition', async () => {
-  let caller: Identity = { type: 'admin', name: 'root' };
-  const cluster = new ClusterHarness(1, 1, ['quorum', 'broker'], 1, { securityPath: 'certificates' });
-  cluster.simulation.network.identityOf = (machine) =>
-    machine === 'caller'
-      ? caller
-      : { type: 'node', nodeId: nodeId(Number(machine.slice(1))), roles: ['broker', 'quorum'] };
-  await cluster.run(20_000, () => [0, 1].every((at) => cluster.running[at]?.isServing === true));
-
-  const createCodecs = [createTopicRequestCodec, createTopicResponseCodec] as const;
-  const command = topicNamed('orders', { partitionCount: 2 });
-  await cluster.call(1, 'TopicService/CreateTopic', createCodecs, { command, requestId: undefined });
-  const added = [{ user: 'alice', permission: 'allow', operation: 'write', resource: 'topic', pattern: '*' }] as const;
-  await cluster.call(1, 'SecurityService/UpdateAcls', codecsOfAcls, {
-    command: { type: 'update-acls', added, removed: [], validateOnly: false },
-    requestId: undefined,
-  });
-  await cluster.call(1, 'SecurityService/SetQuota', [setQuotaRequestCodec, setQuotaResponseCodec] as const, {
-    user: 'alice',
-    produceBytesPerSecond: 1024,
-    fetchBytesPerSecond: undefined,
-  });
-
-  caller = { type: 'client', name: 'alice' };
-  const codecs = [publishRequestCodec, publishResponseCodec] as const;
-  for (const partition of [0, 1]) {
-    const { world } = cluster.simulation;
-    const startedMs = world.nowMs;
-    const record = { key: null, value: 'x'.repeat(3000), headers: [], timestampMs: undefined };
-    const request = { topic: 'orders', partition, records: [record] };
-    const [published] = await cluster.call(1, 'RecordService/Publish', codecs, request);
-    expect(published).toMatchObject({ partition, problem: undefined });
-    expect(world.nowMs - startedMs).toBeGreaterThan(1500);
-  }
 });

@@ -209,7 +209,8 @@ class FetchStream implements StreamHandlers, OpenStream {
     if (!found.ok) return this.#sendProblem(subscription, found.problem);
     const { handle, host } = found.value;
     const wanted = subscription.request.bytesMax ?? partitionBytesDefault;
-    const bytesMax = Math.min(wanted, batchesBytesMax(this.#options), creditBytes);
+    const { context } = this.#call;
+    const bytesMax = Math.min(wanted, batchesBytesMax({ host, context, ...this.#options }), creditBytes);
     const buffer = this.#options.buffers.acquire();
     const searchLimit = newSearchLimit(() => subscription.isOver);
     const range = { bytesMax, ...fetchArguments(subscription) };
@@ -217,13 +218,12 @@ class FetchStream implements StreamHandlers, OpenStream {
     if (subscription.isOver) return;
     if (end.type !== 'read') return this.#onFailedRead(subscription, host, end);
     const { partition, request } = subscription;
-    const rack = request.mayFollow ? this.#call.context.rack : undefined;
+    const rack = request.mayFollow ? context.rack : undefined;
     if (end.ownedBytes.length > 0)
       this.#replies.push({ subscription, result: fetchResult(host, rack, partition, end), buffer });
     else this.#options.buffers.release(buffer);
-    const { context } = this.#call;
     const bytes = end.ownedBytes.length;
-    this.#turn ??= this.#options.quotas.charge(context, host.image, { direction: 'fetch', bytes });
+    this.#turn = this.#options.quotas.charge(context, host.image, { direction: 'fetch', bytes }) ?? this.#turn;
     subscription.from = end.next;
     if (end.next < (readableEnd(request.isolation, end) ?? end.next)) this.#readable.add(subscription);
     else if (this.#hasEnded) this.#removeSubscription(subscription);

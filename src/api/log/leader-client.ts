@@ -36,7 +36,7 @@ import { findTopicProblem } from '../server/access.ts';
 import type { NodeClient, NodeMethod } from '../server/node-client.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import type { RequestContext } from '../server/request-context.ts';
-import type { Transfer } from './quotas.ts';
+import type { TransferDirection } from './quotas.ts';
 import { produce, producedBytes, type LogCall, type LogServiceContext } from './requests.ts';
 import { fetch, fetchedBytes, initProducer, listOffsets } from './service.ts';
 
@@ -53,8 +53,11 @@ export interface LeaderMethod<Request, Reply> extends NodeMethod<Request, Reply>
    * checks the ACLs.
    */
   readonly operation?: AclOperation;
-  /** Returns the bytes that count towards the quota of the user. */
-  readonly transferOf?: (request: Request, reply: Reply) => Transfer;
+  /** The quota of the user that applies to the method, and the bytes that count towards this quota. */
+  readonly transfer?: {
+    readonly direction: TransferDirection;
+    readonly bytesOf: (request: Request, reply: Reply) => number;
+  };
   handle(call: LogCall, request: Request): Promise<Result<Reply, ApiProblem>>;
 }
 
@@ -111,22 +114,34 @@ export class LeaderClient {
     { brokerId, endpoints }: Pick<BrokerImage, 'brokerId' | 'endpoints'>,
     { context, makeRequest, deadlineMs }: Omit<LeaderCall<Request>, 'partition'>,
   ): Promise<Result<Reply, ApiProblem>> {
-    const { log, clock, nodes, metadata } = this.#options;
+    const { log, clock } = this.#options;
     const remainingMs = Math.max(1, Math.ceil(deadlineMs - clock.monotonicMs()));
     const request = makeRequest(remainingMs);
     const host = log.find();
-    if (!host.ok || host.value.brokerId !== brokerId) {
-      const reply = await nodes.call(endpoints, method, { context, request, waitMs: remainingMs + responseMs });
-      // The leader does not know which user has sent the request, so this node enforces the quota of the user.
-      const transfer = reply.ok ? method.transferOf?.(request, reply.value) : undefined;
-      const known = metadata.find();
-      const turn = transfer && known.ok ? log.quotas.charge(context, known.value.image, transfer) : undefined;
-      if (turn !== undefined) await turn;
-      return reply;
-    }
+    if (!host.ok || host.value.brokerId !== brokerId)
+      return this.#forward(method, endpoints, { context, request, waitMs: remainingMs + responseMs });
     // Each attempt gets a new abort signal, so that listeners do not accumulate on the signal of the client.
     const ownContext = { ...context, deadlineAtMs: deadlineMs, cancelled: new AbortController().signal };
     return method.handle({ ...log, host: host.value, context: ownContext }, request);
+  }
+
+  /** The other broker does not know which user has sent the request, so this node enforces the quota of the user. */
+  async #forward<Request, Reply>(
+    method: LeaderMethod<Request, Reply>,
+    endpoints: BrokerImage['endpoints'],
+    call: { readonly context: RequestContext; readonly request: Request; readonly waitMs: number },
+  ): Promise<Result<Reply, ApiProblem>> {
+    const { log, nodes, metadata } = this.#options;
+    const known = metadata.find();
+    if (method.transfer === undefined || !known.ok) return nodes.call(endpoints, method, call);
+    const { direction, bytesOf } = method.transfer;
+    const { image } = known.value;
+    const problem = log.quotas.findProblem(call.context, image, direction);
+    if (problem !== undefined) return refused(problem);
+    const reply = await nodes.call(endpoints, method, call);
+    if (reply.ok)
+      await log.quotas.charge(call.context, image, { direction, bytes: bytesOf(call.request, reply.value) });
+    return reply;
   }
 
   async #repeat<Reply>(
@@ -173,7 +188,7 @@ export const produceMethod: LeaderMethod<ProduceRequest, readonly PartitionResul
   name: 'odradek.v1.LogService/Produce',
   isWrite: true,
   operation: 'write',
-  transferOf: ({ partitions }) => ({ direction: 'produce', bytes: producedBytes(partitions) }),
+  transfer: { direction: 'produce', bytesOf: ({ partitions }) => producedBytes(partitions) },
   request: produceRequestCodec,
   reply: produceResponseCodec,
   handle: async (call, request) => ok(await produce(call, request)),
@@ -183,7 +198,7 @@ const fetchMethod: LeaderMethod<FetchRequest, readonly PartitionResult<FetchResu
   name: 'odradek.v1.LogService/Fetch',
   isWrite: false,
   operation: 'read',
-  transferOf: (_request, results) => ({ direction: 'fetch', bytes: fetchedBytes(results) }),
+  transfer: { direction: 'fetch', bytesOf: (_request, results) => fetchedBytes(results) },
   request: fetchRequestCodec,
   reply: fetchResponseCodec,
   handle: async (call, request) => ok(await fetch(call, request)),

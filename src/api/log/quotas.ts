@@ -1,7 +1,9 @@
 /**
  * Quotas of users. Each node enforces them separately. The node delays the responses to a user that writes or reads too
  * many bytes per second. A client has a limited number of bytes in flight, so a delayed response also slows down the
- * next requests of this client. The node rejects calls that exceed the quotas for requests or connections.
+ * next requests of this client. A client can avoid the delay, for example by cancelling its calls. The node therefore
+ * transfers no more records for a user that is far above its quota. The node rejects calls that exceed the quotas for
+ * requests or connections.
  */
 import { RateLimits } from '../../base/rate-limits.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -11,9 +13,11 @@ import { delay, type Clock } from '../../ports/clock.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import type { RequestContext } from '../server/request-context.ts';
 
+export type TransferDirection = 'produce' | 'fetch';
+
 /** Number of bytes that a client sends in one request, or receives in one response. */
 export interface Transfer {
-  readonly direction: 'produce' | 'fetch';
+  readonly direction: TransferDirection;
   readonly bytes: number;
 }
 
@@ -23,6 +27,11 @@ type Quotas = Pick<MetadataImage, 'quotas'>;
 
 /** The functions that handle produce and fetch requests report the transferred bytes to this interface. */
 export interface TransferQuotas {
+  /**
+   * Returns an error if the user is so far above its quota that the longest delay of a response is not enough. The node
+   * then must not write or read records for this user.
+   */
+  findProblem(requester: Requester, image: Quotas, direction: TransferDirection): ApiProblem | undefined;
   /** The promise resolves when the node may send the response. Returns undefined if the response needs no delay. */
   charge(requester: Requester, image: Quotas, transfer: Transfer): Promise<void> | undefined;
 }
@@ -50,26 +59,28 @@ export class UserQuotas implements TransferQuotas {
     return delayMs > 0 ? delay(this.#clock, delayMs) : undefined;
   }
 
-  transferDelayMs({ identity }: Requester, image: Quotas, { direction, bytes }: Transfer): number {
-    if (identity?.type !== 'client') return 0;
-    const quota = quotaOf(identity.name, image);
-    const bytesPerSecond = direction === 'produce' ? quota?.produceBytesPerSecond : quota?.fetchBytesPerSecond;
-    return bytesPerSecond === undefined ? 0 : this.#delayMs(`${direction} ${identity.name}`, bytes / bytesPerSecond);
+  findProblem(requester: Requester, image: Quotas, direction: TransferDirection): ApiProblem | undefined {
+    const limit = byteLimitOf(requester, image, direction);
+    if (limit === undefined) return undefined;
+    const waitMs = this.#limits.usedMs(limit.key, this.#clock.monotonicMs()) - burstMs - delayMsMax;
+    return waitMs > 0 ? quotaExceeded(`${direction}_bytes_per_second`, limit.bytesPerSecond, waitMs) : undefined;
+  }
+
+  transferDelayMs(requester: Requester, image: Quotas, { direction, bytes }: Transfer): number {
+    const limit = byteLimitOf(requester, image, direction);
+    return limit === undefined ? 0 : this.#delayMs(limit.key, bytes / limit.bytesPerSecond, Infinity);
   }
 
   requestDelayMs({ identity }: Requester, image: Quotas): number {
     if (identity?.type !== 'client') return 0;
     const { requestsPerSecond } = quotaOf(identity.name, image) ?? {};
-    return requestsPerSecond === undefined ? 0 : this.#delayMs(requestKey(identity.name), 1 / requestsPerSecond);
+    if (requestsPerSecond === undefined) return 0;
+    return this.#delayMs(requestKey(identity.name), 1 / requestsPerSecond, burstMs + delayMsMax);
   }
 
-  /**
-   * Returns the delay of a response, at most `delayMsMax`. Bytes that would need a longer delay do not count towards
-   * the quota.
-   */
-  #delayMs(key: string, seconds: number): number {
-    const times = { nowMs: this.#clock.monotonicMs(), rememberedMs: burstMs + delayMsMax };
-    const usedMs = this.#limits.use(key, { costMs: 1000 * seconds, ...times });
+  /** Counts an operation that uses the quota for `seconds`. Returns the delay of its response, at most `delayMsMax`. */
+  #delayMs(key: string, seconds: number, rememberedMs: number): number {
+    const usedMs = this.#limits.use(key, { costMs: 1000 * seconds, nowMs: this.#clock.monotonicMs(), rememberedMs });
     return Math.max(0, Math.min(usedMs - burstMs, delayMsMax));
   }
 
@@ -115,11 +126,21 @@ function quotaOf(user: string, { quotas }: Quotas): Quota | undefined {
   return quotas.size === 0 ? undefined : (quotas.get(user) ?? quotas.get(everyUser));
 }
 
+/** The key of the bucket contains the rate, so that a user need not wait for an old quota after a change. */
+function byteLimitOf({ identity }: Requester, image: Quotas, direction: TransferDirection) {
+  if (identity?.type !== 'client') return undefined;
+  const bytesPerSecond = quotaOf(identity.name, image)?.[`${direction}BytesPerSecond`];
+  if (bytesPerSecond === undefined) return undefined;
+  return { key: `${direction} ${identity.name} ${bytesPerSecond}`, bytesPerSecond };
+}
+
 function requestKey(user: string): string {
   return `request ${user}`;
 }
 
-function quotaExceeded(limit: 'requests_per_second' | 'connections_max', value: number, waitMs: number): ApiProblem {
+type QuotaField = `${TransferDirection}_bytes_per_second` | 'requests_per_second' | 'connections_max';
+
+function quotaExceeded(limit: QuotaField, value: number, waitMs: number): ApiProblem {
   return {
     error: 'limit-reached',
     message: `the user has reached its quota on this node (${limit}=${value}); retry later, or ask an administrator for a higher quota`,

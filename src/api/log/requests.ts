@@ -191,11 +191,13 @@ export async function produce(
   const deadlineMs = deadlineOf(call, timeoutMs);
   const bytes = producedBytes(partitions);
   const hasRoom = waiting.reserve(context.peer, bytes);
+  const quotaProblem = call.quotas.findProblem(context, call.host.image, 'produce');
   const decompression = { remainingBytes: decompressedBytesMax(bytes) };
   // All batches reach their partitions before the first `await`, because batches must keep their order.
   const results = await Promise.all(
     partitions.map((batch): Promise<PartitionResult<ProduceResult>> => {
       const { ownedBatch, leaderEpoch, expectedEndOffset, ...place } = batch;
+      if (quotaProblem !== undefined) return Promise.resolve({ ...place, problem: quotaProblem });
       if (!hasRoom) return Promise.resolve({ ...place, problem: tooManyBytesWaiting });
       const handle = findPartitionHandle(call, place, 'write');
       if (!handle.ok) return Promise.resolve({ ...place, problem: handle.problem });
@@ -231,7 +233,8 @@ export async function produce(
   );
   waiting.release(context.peer, bytes);
   traffic.onProduceReply(results, clock.monotonicMs() - arrivedMs);
-  const turn = call.quotas.charge(context, call.host.image, { direction: 'produce', bytes });
+  const chargedBytes = quotaProblem === undefined ? bytes : 0;
+  const turn = call.quotas.charge(context, call.host.image, { direction: 'produce', bytes: chargedBytes });
   if (turn !== undefined) await turn;
   return results;
 }
@@ -363,7 +366,9 @@ const tooManyDecompressedBytes: PartitionError = {
     'the decompressed batches of this request are too large for a compacted topic; send this batch in its own request',
 };
 
-export function batchesBytesMax({ messageBytesMax }: LogServiceContext): number {
+/** Returns the maximum size of the batches in one response; 0 if the user is far above its quota. */
+export function batchesBytesMax({ messageBytesMax, quotas, context, host }: LogCall): number {
+  if (quotas.findProblem(context, host.image, 'fetch') !== undefined) return 0;
   return Math.max(1, messageBytesMax - responseRoomBytes);
 }
 

@@ -69,7 +69,7 @@ export class PublishQueues {
 
   /** Writes a batch, and returns the offset of its first record. */
   publish(batch: BatchToPublish): Promise<Result<Offset, ApiProblem>> {
-    const queue = this.#queueOf(batch.place);
+    const queue = this.#queueOf(batch);
     if (queue.waiting >= waitingMax) return Promise.resolve(refused(tooManyCalls));
     queue.waiting += 1;
     const published = queue.last.then(() => this.#send(queue, batch)).finally(() => (queue.waiting -= 1));
@@ -78,8 +78,9 @@ export class PublishQueues {
     return published;
   }
 
-  #queueOf({ topicId, partition }: PartitionRef): PublishQueue {
-    const name = `${topicId}-${partition}`;
+  /** Each user has its own queues, because the quota of a user delays all batches in the queue. */
+  #queueOf({ place: { topicId, partition }, context: { identity } }: BatchToPublish): PublishQueue {
+    const name = `${topicId}-${partition} ${identity?.type === 'client' ? identity.name : ''}`;
     const queue = this.#queues.get(name) ?? {
       producer: undefined,
       isRejected: false,

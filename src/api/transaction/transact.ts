@@ -61,7 +61,7 @@ export async function transact(
   const method: LeaderMethod<TransactRequest, undefined> = {
     name: 'odradek.v1.TransactionService/Transact',
     isWrite: true,
-    transferOf: ({ batches }) => ({ direction: 'produce', bytes: producedBytes(batches) }),
+    transfer: { direction: 'produce', bytesOf: ({ batches }) => producedBytes(batches) },
     request: transactRequestCodec,
     reply: transactResponseCodec,
     handle: (call, given) => runTransaction(options, call, given),

@@ -37,7 +37,7 @@ test('a fetch does not wait for new records while it searches for aborted transa
     host: { image, partitionHandles: { find: () => handle } },
     context: { cancelled: new AbortController().signal, peer: 'consumer' },
     readLimiter: new ReadLimiter(),
-    quotas: { charge() {} },
+    quotas: { findProblem() {}, charge() {} },
   } as object as LogCall;
   const partition = { topicId: topicOf(1), partition: 0, from: offset(2), leaderEpoch: undefined, bytesMax: 1_000 };
   const limits = { maxWaitMs: 500, bytesMin: 1, bytesMax: 1_000, mayFollow: false } as const;

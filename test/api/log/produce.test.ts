@@ -37,7 +37,7 @@ function callTo(handle: Partial<PartitionHandle>, check: Check, clock: ManualClo
     context: {},
     waiting: { reserve: () => true, release() {} },
     traffic: { onProduceReply() {}, onProduced() {} },
-    quotas: { charge() {} },
+    quotas: { findProblem() {}, charge() {} },
   } as object as LogCall;
 }
 
