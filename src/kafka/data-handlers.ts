@@ -171,7 +171,7 @@ function appendTimeOf(batch: Uint8Array | null): number {
 }
 
 async function handleFetch(call: KafkaCall, request: RequestOf<typeof fetchApi>): Promise<ResponseOf<typeof fetchApi>> {
-  const session = call.fetchSessions.start(request, call.version);
+  const session = call.fetchSessions.start(request, call.version, call.context.identity);
   if (!session.ok) return { errorCode: session.problem, responses: [] };
   const { maxWaitMs, minBytes, maxBytes, rackId } = request;
   const topics = session.value.topics.map(({ topic: name, ...topic }) => ({ ...topic, name }));

@@ -3,6 +3,7 @@
  * only the partitions that the consumer has added, changed or removed, and the responses contain only the partitions
  * that have changed.
  */
+import { describeIdentity, type Identity } from '../base/identity.ts';
 import { ok, refused, type Result } from '../base/result.ts';
 import { checkTopicName } from '../metadata/limits.ts';
 import type { Random } from '../ports/random.ts';
@@ -45,6 +46,8 @@ interface SessionTopic extends Pick<AskedTopic, 'topic' | 'topicId'> {
 }
 
 class FetchSession {
+  /** The user that has created the session; undefined if the listener has no TLS. */
+  readonly owner: string | undefined;
   readonly usesTopicIds: boolean;
   /** The cache sets the id when it stores the session. */
   id = 0;
@@ -63,7 +66,8 @@ class FetchSession {
    */
   readonly #topics = new Map<string, SessionTopic>();
 
-  constructor(usesTopicIds: boolean) {
+  constructor(owner: string | undefined, usesTopicIds: boolean) {
+    this.owner = owner;
     this.usesTopicIds = usesTopicIds;
   }
 
@@ -168,13 +172,18 @@ export class FetchSessions {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Returns the Kafka error code if the session does not exist, or if the request does not match the session. */
-  start(request: FetchRequest, version: number): Result<SessionFetch, number> {
+  /**
+   * Returns the Kafka error code if the session does not exist, or if the request does not match the session. The
+   * session of another user is treated like a missing session.
+   */
+  start(request: FetchRequest, version: number, identity: Identity | undefined): Result<SessionFetch, number> {
     const { sessionId, sessionEpoch } = request;
     const usesTopicIds = version >= topicIdsFrom;
+    const owner = identity && describeIdentity(identity);
+    const isOwner = this.#sessions.get(sessionId)?.owner === owner;
     if (sessionEpoch === startEpoch || sessionEpoch === endEpoch) {
-      this.#remove(sessionId);
-      const session = new FetchSession(usesTopicIds);
+      if (isOwner) this.#remove(sessionId);
+      const session = new FetchSession(owner, usesTopicIds);
       session.update({ topics: request.topics, forgottenTopicsData: [] });
       const isKept = sessionEpoch === startEpoch && !session.hasInvalidName;
       const finish = (responses: readonly FetchedTopic[]) => {
@@ -184,7 +193,7 @@ export class FetchSessions {
       return ok({ topics: session.listTopics(), finish });
     }
     const session = this.#sessions.get(sessionId);
-    if (session === undefined) return refused(kafkaErrors.fetchSessionIdNotFound);
+    if (session === undefined || !isOwner) return refused(kafkaErrors.fetchSessionIdNotFound);
     if (session.epoch !== sessionEpoch) return refused(kafkaErrors.invalidFetchSessionEpoch);
     if (session.usesTopicIds !== usesTopicIds) return refused(kafkaErrors.fetchSessionTopicIdError);
     return ok(this.#continue(session, request));

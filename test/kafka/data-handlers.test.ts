@@ -24,6 +24,7 @@ test.each<[ErrorName, number]>([
   const frame = encodeRequest(fetchApi, { version, correlationId: 1, clientId: 'test' }, request);
   const call: Partial<KafkaCall> = {
     version,
+    context: { identity: undefined } as KafkaCall['context'],
     fetchSessions: new FetchSessions({ integerBelow: () => 1, bytes: (length) => new Uint8Array(length) }, () => 0),
     log: { find: () => refused({ error, message: 'the broker cannot read now' }) } as unknown as KafkaCall['log'],
   };

@@ -29,7 +29,7 @@ class Broker {
   );
 
   start(request: FetchRequest): SessionFetch | number {
-    const started = this.#sessions.start(request, version);
+    const started = this.#sessions.start(request, version, undefined);
     return started.ok ? started.value : started.problem;
   }
 
