@@ -12,20 +12,27 @@ export function topicsOfSubscription(subscription: Uint8Array): readonly string[
   return readTopics(subscription, () => [])?.map(({ topic }) => topic);
 }
 
+/** Returns undefined if the bytes are invalid. */
+export function topicsOfAssignment(assignment: Uint8Array): readonly string[] | undefined {
+  return readTopics(assignment, readPartitionNumbers)?.map(({ topic }) => topic);
+}
+
 /** Omits partitions of unknown topics. If the bytes are invalid, the function returns no partitions. */
 export function partitionsOfAssignment(
   assignment: Uint8Array,
   topicIdOf: (topic: string) => TopicId | undefined,
 ): PartitionSet {
-  const topics = readTopics(assignment, (reader) => {
-    return Array.from({ length: reader.count() }, () => reader.int32());
-  });
+  const topics = readTopics(assignment, readPartitionNumbers);
   return partitionSetOf(
     (topics ?? []).flatMap(({ topic, partitions }) => {
       const topicId = topicIdOf(topic);
       return topicId === undefined ? [] : partitions.map((partition) => [topicId, partition] as const);
     }),
   );
+}
+
+function readPartitionNumbers(reader: Reader): readonly number[] {
+  return Array.from({ length: reader.count() }, () => reader.int32());
 }
 
 function readTopics(

@@ -3,14 +3,14 @@
  */
 import { localLogDirs } from '../api/cluster/node-methods.ts';
 import { findPartitionHandle, type LocalBroker } from '../api/log/requests.ts';
-import { unknownTopic } from '../api/metadata/problems.ts';
+import { missingTopic } from '../api/metadata/client.ts';
 import { quorumServiceName } from '../api/quorum/service.ts';
-import { checkAccess, clusterAccess } from '../api/server/access.ts';
+import { checkAccess, clusterAccess, visibleTo } from '../api/server/access.ts';
 import { remainingWaitMs } from '../api/server/call-timeout.ts';
 import type { NodeMethod } from '../api/server/node-client.ts';
 import type { ApiProblem } from '../api/server/problems.ts';
 import { hostAndPort } from '../base/endpoint.ts';
-import { refused, type Result } from '../base/result.ts';
+import { ok, refused, type Result } from '../base/result.ts';
 import type { PartitionHandle } from '../broker/partition-handles.ts';
 import { checkTopicName } from '../metadata/limits.ts';
 import type { QuorumDescription } from '../quorum/client.ts';
@@ -28,11 +28,15 @@ import {
 import { readBatch } from './record-search.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
-/** Returns this broker, or an error if the client has no permission for the operation on the cluster. */
+/**
+ * Returns this broker with the topics that the client can describe, or an error if the client has no permission for the
+ * operation on the cluster.
+ */
 function findHost({ log, context }: KafkaCall, operation: 'describe' | 'alter'): Result<LocalBroker, ApiProblem> {
   const host = log.find();
-  const allowed = host.ok ? checkAccess(context, host.value.image, clusterAccess(operation)) : host;
-  return allowed.ok ? host : allowed;
+  if (!host.ok) return host;
+  const allowed = checkAccess(context, host.value.image, clusterAccess(operation));
+  return allowed.ok ? ok({ ...host.value, image: visibleTo(context.identity, host.value.image) }) : allowed;
 }
 
 /** Describes the directories of this broker. A client asks each broker for the directories of that broker. */
@@ -150,8 +154,9 @@ function findProducers(
   const host = log.find();
   if (!host.ok) return host;
   if (!checkTopicName(name).ok) return refused({ error: 'invalid-topic', message: 'the name of the topic is invalid' });
-  const topicId = host.value.image.topicIdsByName.get(nameFromKafka(name));
-  if (topicId === undefined) return refused(unknownTopic({ by: 'name', name, topicId }));
+  const image = visibleTo(context.identity, host.value.image);
+  const topicId = image.topicIdsByName.get(nameFromKafka(name));
+  if (topicId === undefined) return refused(missingTopic(context, image, { by: 'name', name, topicId }));
   return findPartitionHandle({ host: host.value, context }, { topicId, partition }, 'read');
 }
 

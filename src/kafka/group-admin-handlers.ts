@@ -4,17 +4,19 @@
  * Kafka has one API for groups with the classic protocol, and another API for groups whose partitions the coordinator
  * assigns.
  */
-import { topicName } from '../api/group/requests.ts';
-import { isAllowed } from '../api/server/access.ts';
+import { classicSubscription, topicName } from '../api/group/requests.ts';
+import { canDescribeTopic, isAllowed } from '../api/server/access.ts';
 import { errorCodes } from '../base/errors.ts';
 import { ok, type Result } from '../base/result.ts';
 import { coordinatorPartitions, findGroupsTopic } from '../broker/coordinator/find-coordinator.ts';
 import type { GroupAnswer, GroupState, GroupSummary } from '../group/commands.ts';
+import { consumerProtocolType, topicsOfAssignment } from '../group/consumer-protocol.ts';
 import { assignedPartitions } from '../group/rebalance.ts';
 import type { AssignorName, ClassicState } from '../group/records.ts';
 import { hasHadMembers, type Group } from '../group/table.ts';
 import { regexIn, type PartitionSet } from '../group/topics.ts';
 import type { MetadataImage } from '../metadata/image.ts';
+import { nameFromKafka } from './cluster-view.ts';
 import { kafkaErrors } from './errors.ts';
 import { answerOf, callGroup, findBroker, groupErrors, groupIdInKafka, type GroupProblem } from './group-calls.ts';
 import { handle, type KafkaCall, type ServedApi } from './handler.ts';
@@ -148,6 +150,10 @@ async function describeClassicGroup(call: KafkaCall, groupId: string): Promise<C
     return { ...row, errorCode: errorCodes['group-not-found'].code, errorMessage };
   }
   if (!found.ok) return { ...row, errorCode: found.problem.code };
+  const broker = findBroker(call);
+  if (!broker.ok) return { ...row, errorCode: broker.problem.code };
+  const isVisible = (topic: string) =>
+    canDescribeTopic(call.context.identity, broker.value.image, nameFromKafka(topic));
   const { group, state } = found.value;
   const classic = group.state?.classic;
   const isStable = state === 'stable';
@@ -159,20 +165,30 @@ async function describeClassicGroup(call: KafkaCall, groupId: string): Promise<C
     protocolType: classic?.protocolType ?? defaultProtocolType(hasHadMembers(group)),
     // During a rebalance, the protocol and the assignment can still change, and Kafka returns neither of them.
     protocolData: isStable ? (classic?.protocol ?? '') : '',
-    members: classic === undefined ? [] : classicMembers(classic, isStable),
+    members: classic === undefined ? [] : classicMembers(classic, isStable, isVisible),
   };
 }
 
-function classicMembers({ protocol, members }: ClassicState, isStable: boolean): ClassicGroupRow['members'] {
+/** Omits the subscription and the assignment of a consumer if they contain a topic that the client cannot describe. */
+function classicMembers(
+  classic: ClassicState,
+  isStable: boolean,
+  isVisible: (topic: string) => boolean,
+): ClassicGroupRow['members'] {
   const noBytes = new Uint8Array(0);
-  return Array.from(members, ([memberId, { instanceId, clientId, host, protocols, ownedAssignment }]) => ({
-    memberId,
-    groupInstanceId: instanceId ?? null,
-    clientId,
-    clientHost: hostInKafka(host),
-    memberMetadata: protocols.find(({ name }) => isStable && name === protocol)?.ownedMetadata ?? noBytes,
-    memberAssignment: isStable ? ownedAssignment : noBytes,
-  }));
+  return Array.from(classic.members, ([memberId, member]) => {
+    const { instanceId, clientId, host, protocols, ownedAssignment } = member;
+    const assigned = classic.protocolType === consumerProtocolType ? topicsOfAssignment(ownedAssignment) : undefined;
+    const isShown = isStable && [...classicSubscription(classic, member), ...(assigned ?? [])].every(isVisible);
+    return {
+      memberId,
+      groupInstanceId: instanceId ?? null,
+      clientId,
+      clientHost: hostInKafka(host),
+      memberMetadata: protocols.find(({ name }) => isShown && name === classic.protocol)?.ownedMetadata ?? noBytes,
+      memberAssignment: isShown ? ownedAssignment : noBytes,
+    };
+  });
 }
 
 type ConsumerGroupRow = ResponseOf<typeof consumerGroupDescribeApi>['groups'][number];
@@ -184,12 +200,14 @@ async function describeConsumerGroup(call: KafkaCall, groupId: string): Promise<
   if (groupId === '') return { ...row, errorCode: groupErrors.invalidGroupId };
   if (!found.ok) return { ...row, errorCode: found.problem.code };
   if (!broker.ok) return { ...row, errorCode: broker.problem.code };
-  if (isConsumerGroup(found.value.group)) return { ...consumerGroupRow(broker.value.image, found.value), groupId };
+  if (isConsumerGroup(found.value.group))
+    return { ...consumerGroupRow(call, broker.value.image, found.value), groupId };
   const errorMessage = `group ${groupId} with the consumer protocol does not exist`;
   return { ...row, errorCode: errorCodes['group-not-found'].code, errorMessage };
 }
 
 function consumerGroupRow(
+  { context: { identity } }: KafkaCall,
   image: MetadataImage,
   { group, state }: Extract<GroupAnswer, { type: 'group' }>,
 ): Omit<ConsumerGroupRow, 'groupId'> {
@@ -197,7 +215,7 @@ function consumerGroupRow(
   const assignmentOf = (set: PartitionSet) => ({
     topicPartitions: Array.from(set, ([topicId, partitions]) => {
       return { topicId, topicName: topicName(image, topicId), partitions: [...partitions.keys()] };
-    }),
+    }).filter(({ topicId }) => image.topics.has(topicId)),
   });
   return {
     errorCode: kafkaErrors.none,
@@ -212,7 +230,9 @@ function consumerGroupRow(
       memberEpoch: member.epoch,
       clientId: member.clientId,
       clientHost: hostInKafka(member.host),
-      subscribedTopicNames: member.topics.filter((name) => regexIn(name) === undefined),
+      subscribedTopicNames: member.topics.filter(
+        (name) => regexIn(name) === undefined && canDescribeTopic(identity, image, name),
+      ),
       subscribedTopicRegex: member.topics.flatMap((name) => regexIn(name) ?? [])[0] ?? '',
       assignment: assignmentOf(assignedPartitions(member)),
       targetAssignment: assignmentOf(member.target),

@@ -12,7 +12,7 @@ import { partitionSetOf, regexIn } from '../group/topics.ts';
 import { configValue } from '../metadata/configs.ts';
 import type { MetadataImage } from '../metadata/image.ts';
 import { findKafkaBroker } from './cluster-view.ts';
-import { errorFields, kafkaErrors } from './errors.ts';
+import { adminErrorCode, kafkaErrors } from './errors.ts';
 import {
   callGroup,
   classicMemberOf,
@@ -254,6 +254,10 @@ function findHeartbeatProblem({ version }: KafkaCall, request: ConsumerHeartbeat
   return hasTopics ? undefined : 'the first request of a member must contain the subscribed topics';
 }
 
+/** This message names no topic, because the subscription can contain the stored topics of another user. */
+const subscriptionDenied =
+  'the client has no permission to describe all topics of the subscription; ask an administrator to add an ACL';
+
 async function consumerHeartbeat(
   call: KafkaCall,
   request: ConsumerHeartbeat,
@@ -287,7 +291,7 @@ async function consumerHeartbeat(
   const { image } = broker.value;
   const spec = await subscriptionOf(call, request, { memberId, image });
   const allowed = checkSubscription(call.context, image, spec?.topics ?? []);
-  if (!allowed.ok) return { ...refuse(kafkaErrors.none), ...errorFields(allowed) };
+  if (!allowed.ok) return refuse(adminErrorCode(allowed.problem), subscriptionDenied);
   const beat = await callGroup(call, group, 'assignment', (groupId) => ({
     type: 'heartbeat',
     groupId,

@@ -3,6 +3,7 @@
  */
 import type { LocalBroker } from '../api/log/requests.ts';
 import { missingTopic } from '../api/metadata/client.ts';
+import { canDescribeTopic } from '../api/server/access.ts';
 import type { BrokerId, TopicId } from '../base/ids.ts';
 import type { Result } from '../base/result.ts';
 import type { PartitionError, PartitionRef, PartitionResult } from '../wire/api/log-values.ts';
@@ -61,7 +62,7 @@ export async function servePartitions<Partition extends object, Item extends Pic
   const known: Partition[] = [];
   const items: (Item & PartitionRef)[] = [];
   for (const topic of topics) {
-    const topicId = host.ok ? findTopicId(host.value, topic) : undefined;
+    const topicId = host.ok ? findTopicId(call, host.value, topic) : undefined;
     for (const partition of topic.partitions) {
       const item = read(partition);
       if (!host.ok) problems.set(partition, host.problem);
@@ -100,7 +101,12 @@ function missingTopicProblem(
 
 const unknownTopic: PartitionError = { error: 'unknown-topic', message: 'the topic does not exist' };
 
-function findTopicId({ image }: LocalBroker, { name, topicId }: AskedTopic<unknown>): TopicId | undefined {
+function findTopicId(
+  { context }: KafkaCall,
+  { image }: LocalBroker,
+  { name, topicId }: AskedTopic<unknown>,
+): TopicId | undefined {
+  if (name !== '' && !canDescribeTopic(context.identity, image, nameFromKafka(name))) return undefined;
   const id = name === '' ? topicId : image.topicIdsByName.get(nameFromKafka(name));
   return id !== undefined && image.topics.has(id) ? id : undefined;
 }

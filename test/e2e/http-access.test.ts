@@ -117,7 +117,8 @@ test.each(methods.map((method) => [method.path.replace('odradek.v1.', ''), metho
     expect(await resultOf('anonymous', method)).toBe('unauthenticated');
     expect(await resultOf('node', method)).toBe('permission-denied');
     expect(await resultOf('admin', method)).toBe('ok');
-    const needed = withSeveralAcls.includes(name) ? ['read group', 'describe topic'] : [neededAcls[name] ?? []].flat();
+    const ofGroup = withSeveralAcls[name];
+    const needed = ofGroup === undefined ? [neededAcls[name] ?? []].flat() : [ofGroup, 'describe topic'];
     expect(await resultOf('user', method)).toBe(needed.length === 0 ? 'ok' : 'permission-denied');
     for (const acl of needed) await changeAcl(acl, 'added');
     expect(await resultOf('user', method)).toBe('ok');

@@ -83,12 +83,13 @@ describe.each(methods.map((method) => [method.path.replace('odradek.v1.', ''), m
       expect(await resultAs({ type: 'anonymous' }, method)).toBe('unauthenticated');
       expect(await resultAs({ type: 'node', nodeId: nodeId(1), roles: ['quorum'] }, method)).toBe('permission-denied');
       expect(await resultAs(admin, method)).toBe('ok');
-      if (withSeveralAcls.includes(name)) {
-        await changeAcl('read group', 'added');
+      const ofGroup = withSeveralAcls[name];
+      if (ofGroup !== undefined) {
+        await changeAcl(ofGroup, 'added');
         expect(await resultAs(alice, method)).toBe('permission-denied');
         await changeAcl('describe topic', 'added');
         expect(await resultAs(alice, method)).toBe('ok');
-        await changeAcl('read group', 'removed');
+        await changeAcl(ofGroup, 'removed');
         expect(await resultAs(alice, method)).toBe('permission-denied');
         await changeAcl('describe topic', 'removed');
         return;
@@ -221,5 +222,5 @@ test('the audit log contains deleted records, deleted and changed offsets, and c
 
 test('the table of ACLs contains only methods that exist', () => {
   const names = methods.map(({ path }) => path.replace('odradek.v1.', ''));
-  expect([...Object.keys(neededAcls), ...withSeveralAcls].filter((name) => !names.includes(name))).toEqual([]);
+  expect(Object.keys({ ...neededAcls, ...withSeveralAcls }).filter((name) => !names.includes(name))).toEqual([]);
 });

@@ -17,7 +17,6 @@ export const neededAcls: Readonly<Record<string, `${Acl['operation']} ${Acl['res
   'ClusterService/UpdateConfigs': 'alter-configs topic',
   'ClusterService/UpdateFeatures': 'alter cluster',
   'GroupService/DeleteGroup': 'delete group',
-  'GroupService/DeleteOffsets': 'delete group',
   'GroupService/FetchOffsets': 'describe group',
   'GroupService/GetGroup': 'describe group',
   'GroupService/LeaveGroup': 'read group',
@@ -55,8 +54,12 @@ export const neededAcls: Readonly<Record<string, `${Acl['operation']} ${Acl['res
   'TransactionService/ListTransactions': 'describe cluster',
   'TransactionService/Transact': 'write transactional-id',
 };
-/** These methods need an ACL for the group, and an ACL for each topic. */
-export const withSeveralAcls = ['GroupService/CommitOffsets', 'GroupService/GroupHeartbeat'];
+/** These methods need this ACL for the group, and an ACL for each topic. */
+export const withSeveralAcls: Readonly<Record<string, string>> = {
+  'GroupService/CommitOffsets': 'read group',
+  'GroupService/DeleteOffsets': 'delete group',
+  'GroupService/GroupHeartbeat': 'read group',
+};
 
 /** Part of the error if a client has no permission. */
 export const denied = 'has no permission';

@@ -132,20 +132,36 @@ async function logDirsOf(
     return {
       brokerId,
       problem: undefined,
-      logDirs: omitLogs ? logDirs.map((dir) => ({ ...dir, logs: [] })) : logDirs,
+      logDirs: omitLogs ? logDirs.map(withoutLogs) : logDirs,
       catchUpRate,
       traffic: options.log.traffic.total,
     };
   }
   if (state === 'fenced') return noLogDirs(brokerId, unreachableBroker(brokerId));
+  // The other broker does not know the user, so this node must remove the hidden topics from the logs and the sizes.
+  const isClient = context.identity?.type === 'client';
   const call = {
     context,
-    request: { brokerId, topic, omitLogs, trafficOnly },
+    request: { brokerId, topic, omitLogs: omitLogs && !isClient, trafficOnly },
     waitMs: replyWaitMs(context.deadlineAtMs, options.clock),
   };
   const reply = await options.nodes.call(endpoints, logDirsMethod, call);
   if (!reply.ok) return noLogDirs(brokerId, reply.problem);
-  return reply.value[0] ?? noLogDirs(brokerId, unreachableBroker(brokerId));
+  const [found = noLogDirs(brokerId, unreachableBroker(brokerId))] = reply.value;
+  if (!isClient) return found;
+  const visible = found.logDirs.map((dir) => {
+    const logs = dir.logs.filter((log) => image.topicIdsByName.has(log.topic));
+    return { ...dir, logs, sizeBytes: totalBytes(logs) };
+  });
+  return { ...found, logDirs: omitLogs ? visible.map(withoutLogs) : visible };
+}
+
+function withoutLogs(dir: LogDir): LogDir {
+  return { ...dir, logs: [] };
+}
+
+function totalBytes(logs: readonly LogOnDisk[]): number {
+  return logs.reduce((bytes, { sizeBytes }) => bytes + sizeBytes, 0);
 }
 
 function noLogDirs(brokerId: BrokerId, problem: BrokerLogDirs['problem']): BrokerLogDirs {
@@ -175,7 +191,7 @@ export function localLogDirs(
   return [...logDirs].map(([directoryId, logs]) => ({
     directoryId,
     freeBytes,
-    sizeBytes: logs.reduce((bytes, { sizeBytes }) => bytes + sizeBytes, 0),
+    sizeBytes: totalBytes(logs),
     logs: logs.sort((left, right) => compare(left.topic, right.topic) || left.partition - right.partition),
   }));
 }

@@ -2,6 +2,7 @@
  * odradek.v1.ClusterService: returns the state and the health of the cluster, and changes brokers, configs and
  * features. Clients can call any node.
  */
+import type { Identity } from '../../base/identity.ts';
 import type { BrokerId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import type { QuorumDescription } from '../../quorum/client.ts';
@@ -20,7 +21,9 @@ import {
   removeBrokerResponseCodec,
   type HealthFinding,
 } from '../../wire/api/cluster.ts';
+import type { MetadataImage } from '../../metadata/image.ts';
 import { findUnmovablePartitions } from '../../metadata/move-scheduler.ts';
+import { visibleTo } from '../server/access.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import { configMethods } from './configs.ts';
 import { electLeaders } from './elections.ts';
@@ -81,7 +84,7 @@ export function clusterService(options: ClusterServiceOptions): Service {
         if (!quorum.ok) return quorum;
         const found = metadata.find();
         if (!found.ok) return found;
-        const { image } = found.value;
+        const image = withoutHiddenNames(context.identity, found.value.image);
         const silentNodes = await findSilentNodes(context, { quorum: quorum.value, image });
         const findings = healthFindings({ quorum: quorum.value, image, silentNodes, ofMachine: ofMachine() });
         return ok({ findings, silentNodeIds: [...silentNodes], revision: image.revision });
@@ -111,6 +114,19 @@ export function clusterService(options: ClusterServiceOptions): Service {
       ...nodeMethods,
     },
   };
+}
+
+/**
+ * Replaces the name of each topic that the client cannot describe by the id of the topic. The topics stay in the image,
+ * because the cluster must not appear healthy while one of them has a problem.
+ */
+function withoutHiddenNames(identity: Identity | undefined, image: MetadataImage): MetadataImage {
+  const visible = visibleTo(identity, image);
+  if (visible === image) return image;
+  const topics = image.topics.edit();
+  for (const topic of image.topics.values())
+    if (!visible.topics.has(topic.topicId)) topics.set(topic.topicId, { ...topic, name: topic.topicId });
+  return { ...visible, topics: topics.finish() };
 }
 
 function brokerChangeMethods(

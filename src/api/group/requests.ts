@@ -37,7 +37,7 @@ import type {
 } from '../../wire/api/group-members.ts';
 import type { OffsetToSet, PartitionSelector, TopicSelector } from '../../wire/api/group-values.ts';
 import type { PartitionRef, PartitionResult } from '../../wire/api/log-values.ts';
-import { checkAccess, checkAllTopics } from '../server/access.ts';
+import { checkAccess, checkAllNames, findTopicProblem } from '../server/access.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import { noSuchPartition, groupProblem } from './problems.ts';
 import { unknownTopic } from '../metadata/problems.ts';
@@ -54,9 +54,27 @@ export function checkSubscription(
 ): Result<void, ApiProblem> {
   for (const topic of topics) {
     const allowed = isPattern(topic)
-      ? checkAllTopics(context, image)
+      ? checkAllNames(context, image, { operation: 'describe', resource: 'topic' })
       : checkAccess(context, image, { operation: 'describe', resource: 'topic', name: topic });
     if (!allowed.ok) return allowed;
+  }
+  return ok(undefined);
+}
+
+/** Checks that the client can describe the topics. If a topic is selected by its id, the error does not contain its name. */
+export function checkTopics(
+  context: RequestContext,
+  image: MetadataImage,
+  topics: readonly TopicSelector[],
+): Result<void, ApiProblem> {
+  for (const { topicId, topic: name } of topics) {
+    if (topicId !== undefined && image.topics.has(topicId)) {
+      const problem = findTopicProblem(context, image, { operation: 'describe', topicId });
+      if (problem !== undefined) return refused(problem);
+    } else {
+      const allowed = checkAccess(context, image, { operation: 'describe', resource: 'topic', name });
+      if (!allowed.ok) return allowed;
+    }
   }
   return ok(undefined);
 }

@@ -23,16 +23,21 @@ import {
 import {
   findCoordinatorRequestCodec,
   findCoordinatorResponseCodec,
+  type CommittedOffsetResult,
   type CoordinatorLocation,
+  type FetchOffsetsRequest,
+  type GroupHeartbeatRequest,
+  type GroupHeartbeatResponse,
 } from '../../wire/api/group-members.ts';
 import type { PageRequest } from '../../wire/request-fields.ts';
 import type { LeaderMethod, LeaderReads } from '../log/leader-client.ts';
-import { isAllowed, visibleTo } from '../server/access.ts';
+import { atField } from '../metadata/problems.ts';
+import { canDescribeTopic, isAllowed, visibleTo } from '../server/access.ts';
 import { replyDeadlineMs } from '../server/call-timeout.ts';
 import { pageOfFixed } from '../server/list-page.ts';
 import { serverStreamMethod, unaryMethod, type ResponseSender, type StreamedCall } from '../server/methods.ts';
 import type { ApiProblem } from '../server/problems.ts';
-import type { RequestContext } from '../server/request-context.ts';
+import { mayForward, type RequestContext } from '../server/request-context.ts';
 import type { Method, Service } from '../server/services.ts';
 import {
   callCoordinator,
@@ -54,7 +59,7 @@ import {
 import { withLag, withTotalLag } from './lag.ts';
 import { ensureGroupsTopic } from './coordinator-topics.ts';
 import { groupProblem } from './problems.ts';
-import { checkSubscription, handleListGroups } from './requests.ts';
+import { checkSubscription, checkTopics, handleListGroups } from './requests.ts';
 import { planReset } from './reset-offsets.ts';
 
 export const groupServiceName = 'odradek.v1.GroupService';
@@ -76,12 +81,10 @@ export function groupService(options: GroupServiceContext): Service {
       (context, request) => callCoordinator(options, context, method, request),
       requestBytesMax,
     );
-  /**
-   * Implements a method that calls the coordinator only if the client can describe the topics that `topicsOf` returns.
-   */
-  const withTopics = <Request extends GroupRequest, Reply>(
+  /** Implements a method that calls the coordinator only if `check` accepts the request. */
+  const checked = <Request extends GroupRequest, Reply>(
     method: CoordinatorMethod<Request, Reply>,
-    topicsOf: (request: Request, image: MetadataImage) => readonly string[],
+    check: (context: RequestContext, image: MetadataImage, request: Request) => Result<void, ApiProblem>,
   ): Method =>
     unaryMethod(
       method.request,
@@ -89,8 +92,7 @@ export function groupService(options: GroupServiceContext): Service {
       (context, request) => {
         const found = options.metadata.find();
         if (!found.ok) return found;
-        const { image } = found.value;
-        const allowed = checkSubscription(context, image, topicsOf(request, image));
+        const allowed = check(context, found.value.image, request);
         return allowed.ok ? callCoordinator(options, context, method, request) : allowed;
       },
       requestBytesMax,
@@ -102,17 +104,21 @@ export function groupService(options: GroupServiceContext): Service {
       FindCoordinator: unaryMethod(findCoordinatorRequestCodec, findCoordinatorResponseCodec, (context, groups) =>
         findCoordinators(options, context, groups),
       ),
-      GroupHeartbeat: withTopics(heartbeatMethod, ({ member }) => member?.topics ?? []),
-      LeaveGroup: forwarded(leaveMethod),
-      CommitOffsets: withTopics(commitMethod, ({ offsets }, { topics }) =>
-        offsets.map(({ topic, topicId }) => (topicId && topics.get(topicId)?.name) ?? topic),
+      GroupHeartbeat: unaryMethod(
+        heartbeatMethod.request,
+        heartbeatMethod.reply,
+        (context, request) => heartbeat(options, context, request),
+        requestBytesMax,
       ),
-      FetchOffsets: unaryMethod(fetchOffsetsMethod.request, fetchOffsetsMethod.reply, async (context, request) => {
-        const known = options.metadata.find();
-        const offsets = known.ok ? await callCoordinator(options, context, fetchOffsetsMethod, request) : known;
-        if (!known.ok || !offsets.ok) return offsets;
-        return ok(offsets.value.filter(({ topic }) => canDescribe(context, known.value.image, topic)));
-      }),
+      LeaveGroup: forwarded(leaveMethod),
+      CommitOffsets: checked(commitMethod, (context, image, { offsets, producer }) =>
+        producer === undefined || mayForward(context.identity)
+          ? checkTopics(context, image, offsets)
+          : refused(producerFromClient),
+      ),
+      FetchOffsets: unaryMethod(fetchOffsetsMethod.request, fetchOffsetsMethod.reply, (context, request) =>
+        fetchOffsets(options, context, request),
+      ),
       ListGroups: unaryMethod(listGroupsRequestCodec, listGroupsResponseCodec, (context, request) =>
         listGroups(options, latestList, context, request),
       ),
@@ -126,10 +132,49 @@ export function groupService(options: GroupServiceContext): Service {
         (context, request) => resetOffsets(options, context, request),
         requestBytesMax,
       ),
-      DeleteOffsets: forwarded(deleteOffsetsMethod),
+      DeleteOffsets: checked(deleteOffsetsMethod, (context, image, { partitions }) =>
+        checkTopics(context, image, partitions),
+      ),
       DeleteGroup: forwarded(deleteGroupMethod),
     },
   };
+}
+
+/** A client could otherwise change the offsets in the open transaction of another user. */
+const producerFromClient = atField(
+  'invalid-request',
+  'producer_id',
+  'only nodes can commit offsets with a producer id; call Transact to commit offsets in a transaction',
+);
+
+async function heartbeat(
+  options: GroupServiceContext,
+  context: RequestContext,
+  request: GroupHeartbeatRequest,
+): Promise<Result<GroupHeartbeatResponse, ApiProblem>> {
+  const known = options.metadata.find();
+  if (!known.ok) return known;
+  const { image } = known.value;
+  // The error of the coordinator for an unknown name would show which topics exist.
+  const ownedByName = request.owned.filter(({ topicId }) => topicId === undefined);
+  const subscribed = checkSubscription(context, image, request.member?.topics ?? []);
+  const allowed = subscribed.ok ? checkTopics(context, image, ownedByName) : subscribed;
+  const reply = allowed.ok ? await callCoordinator(options, context, heartbeatMethod, request) : allowed;
+  if (!reply.ok) return reply;
+  // A client can send the id of another member.
+  const assigned = reply.value.assigned.filter(({ topic }) => canDescribe(context, image, topic));
+  return ok({ ...reply.value, assigned });
+}
+
+async function fetchOffsets(
+  options: GroupServiceContext,
+  context: RequestContext,
+  request: FetchOffsetsRequest,
+): Promise<Result<CommittedOffsetResult[], ApiProblem>> {
+  const known = options.metadata.find();
+  if (!known.ok) return known;
+  const offsets = await callCoordinator(options, context, fetchOffsetsMethod, request);
+  return offsets.ok ? ok(offsets.value.filter(({ topic }) => canDescribe(context, known.value.image, topic))) : offsets;
 }
 
 async function findCoordinators(
@@ -175,7 +220,7 @@ async function getGroup(
  * empty if the coordinator does not know the topic, for example because the topic was deleted.
  */
 function canDescribe({ identity }: RequestContext, image: MetadataImage, name: string): boolean {
-  return name === '' || isAllowed(identity, image, { operation: 'describe', resource: 'topic', name });
+  return name === '' || canDescribeTopic(identity, image, name);
 }
 
 function leaderReads({ leaders, clock }: GroupServiceContext, context: RequestContext): LeaderReads {
@@ -329,7 +374,7 @@ async function resetOffsets(
     ...leaderReads(options, context),
     image: visibleTo(context.identity, image.value),
     wallMs: options.clock.wallMs(),
-    offsetsOf: (group: GroupId) => callCoordinator(options, context, fetchOffsetsMethod, { group, topics: [] }),
+    offsetsOf: (group: GroupId) => fetchOffsets(options, context, { group, topics: [] }),
   };
   const planned = await planReset(resetContext, request);
   if (!planned.ok) return planned;

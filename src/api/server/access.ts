@@ -205,6 +205,10 @@ export function isAllowed(identity: Identity | undefined, image: MetadataImage, 
   return identity.type !== 'anonymous';
 }
 
+export function canDescribeTopic(identity: Identity | undefined, image: MetadataImage, name: string): boolean {
+  return isAllowed(identity, image, { operation: 'describe', resource: 'topic', name });
+}
+
 export function checkAccess(requester: Requester, image: MetadataImage, access: Access): Result<void, ApiProblem> {
   const { identity, audit } = requester;
   if (identity === undefined || isAllowed(identity, image, access)) return ok(undefined);
@@ -212,11 +216,15 @@ export function checkAccess(requester: Requester, image: MetadataImage, access: 
   return refused(deniedProblem(identity, access));
 }
 
-/** Checks whether the client can describe all topics, including topics that do not exist yet. */
-export function checkAllTopics(requester: Requester, image: MetadataImage): Result<void, ApiProblem> {
+/** Checks whether the client has the permission for all names of a resource, including names that do not exist yet. */
+export function checkAllNames(
+  requester: Requester,
+  image: MetadataImage,
+  { operation, resource }: Omit<Access, 'name'>,
+): Result<void, ApiProblem> {
   const { identity, audit } = requester;
-  if (identity?.type !== 'client' || rulesOf(image).allowsAll(identity.name, 'describe', 'topic')) return ok(undefined);
-  const access = { operation: 'describe', resource: 'topic', name: everyName } as const;
+  if (identity?.type !== 'client' || rulesOf(image).allowsAll(identity.name, operation, resource)) return ok(undefined);
+  const access = { operation, resource, name: everyName };
   audit?.onDenied(requester, access);
   return refused(deniedProblem(identity, access));
 }
@@ -242,8 +250,7 @@ export function findTopicProblem(
     return { error: 'unknown-topic', message: `there is no topic with the id ${topicId}; refresh the metadata` };
   const checked = checkAccess(requester, image, { operation, resource: 'topic', name });
   if (checked.ok) return undefined;
-  const canSeeName = isAllowed(requester.identity, image, { operation: 'describe', resource: 'topic', name });
-  return canSeeName
+  return canDescribeTopic(requester.identity, image, name)
     ? checked.problem
     : deniedProblem(requester.identity, { operation, resource: 'topic', name: topicId });
 }
@@ -274,8 +281,7 @@ function withoutHiddenTopics(client: Identity, image: MetadataImage): MetadataIm
     const { name, topicId, partitions } = topic;
     // The result contains the internal topics for every client, because the node needs them to find the coordinators of
     // groups.
-    const isVisible =
-      isInternalTopic(name) || isAllowed(client, image, { operation: 'describe', resource: 'topic', name });
+    const isVisible = isInternalTopic(name) || canDescribeTopic(client, image, name);
     if (!isVisible) continue;
     topics.set(topicId, topic);
     topicIdsByName.set(name, topicId);

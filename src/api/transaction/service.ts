@@ -27,7 +27,7 @@ import { callEachCoordinator, type GroupServiceContext } from '../group/coordina
 import { topicName } from '../group/requests.ts';
 import type { LeaderMethod } from '../log/leader-client.ts';
 import type { LocalBroker } from '../log/requests.ts';
-import { checkAccess } from '../server/access.ts';
+import { canDescribeTopic, checkAccess, isAllowed } from '../server/access.ts';
 import { replyDeadlineMs } from '../server/call-timeout.ts';
 import { pageOfFixed } from '../server/list-page.ts';
 import { unaryMethod } from '../server/methods.ts';
@@ -121,7 +121,13 @@ async function callCoordinator(
     const result = reply.ok ? 'done' : reply.problem.error;
     context.audit?.onChange(context, { change: 'abort-transaction', object: transactionalId, result });
   }
-  return reply;
+  if (!reply.ok) return reply;
+  const { identity } = context;
+  const partitions = reply.value.partitions.filter(({ topic }) => canDescribeTopic(identity, image.value, topic));
+  const groups = reply.value.groups.filter((name) =>
+    isAllowed(identity, image.value, { operation: 'describe', resource: 'group', name }),
+  );
+  return ok({ ...reply.value, partitions, groups });
 }
 
 async function listTransactions(

@@ -4,7 +4,7 @@
  * client stops during the call.
  */
 import { errorCodes, type ErrorAction } from '../../base/errors.ts';
-import { topicIdPartitionText, type ProducerId, type TopicId } from '../../base/ids.ts';
+import { topicIdPartitionText, type ProducerId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import { findCoordinatorPartition, findTransactionCoordinator } from '../../broker/coordinator/find-coordinator.ts';
 import { transactLevel } from '../../metadata/features.ts';
@@ -25,7 +25,7 @@ import {
 import type { GroupServiceContext } from '../group/coordinator-client.ts';
 import { commitMethod } from '../group/coordinator-methods.ts';
 import { ensureGroupsTopic, ensureTransactionsTopic, groupsTopicMissing } from '../group/coordinator-topics.ts';
-import { checkSubscription } from '../group/requests.ts';
+import { checkTopics } from '../group/requests.ts';
 import { produceMethod, type LeaderMethod } from '../log/leader-client.ts';
 import { batchProblem } from '../log/problems.ts';
 import { findConditionProblem, producedBytes, type LogCall } from '../log/requests.ts';
@@ -94,16 +94,11 @@ function findAccessProblem(
   image: MetadataImage,
   { transactionalId, batches, offsets }: TransactRequest,
 ): ApiProblem | undefined {
-  const nameOf = (topicId: TopicId | undefined): string | undefined => topicId && image.topics.get(topicId)?.name;
   const checks = [
     checkAccess(context, image, { operation: 'write', resource: 'transactional-id', name: transactionalId }),
     ...offsets.flatMap((commit) => [
       checkAccess(context, image, { operation: 'read', resource: 'group', name: commit.group }),
-      checkSubscription(
-        context,
-        image,
-        commit.offsets.map(({ topic, topicId }) => nameOf(topicId) ?? topic),
-      ),
+      checkTopics(context, image, commit.offsets),
     ]),
   ];
   for (const check of checks) if (!check.ok) return check.problem;
