@@ -46,6 +46,8 @@ export interface ProduceArguments extends RequestTerms {
    * caller repeats the request with the field `verification` of this problem.
    */
   readonly verification?: number | undefined;
+  /** If true, a batch without `verification` is rejected even if its transaction is already open in the partition. */
+  readonly isOwnerUnverified?: boolean | undefined;
   /**
    * True if the broker accepts the batch although the disk is full. Only transaction markers and the records of the
    * transaction coordinator use this field, because transactions must end even on a full disk: retention cannot delete

@@ -160,6 +160,8 @@ export interface CommitInTransaction extends Omit<CommitOffsets, 'type'> {
    * the confirmed transaction.
    */
   readonly verified: { readonly verification: number; readonly transaction: number } | undefined;
+  /** If true, the group needs `verified` even if it already has offsets of the transaction. */
+  readonly isOwnerUnverified?: boolean;
   /** True if this request also adds the group to the transaction of the producer (KIP-890). */
   readonly addsGroup?: boolean;
   /** Transactional id of the producer. Requests over gRPC do not contain it. */

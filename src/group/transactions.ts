@@ -41,7 +41,8 @@ export function decideTransactionCommit(
   const found = edit.table.get(groupId)?.transactions.get(producerId);
   const known = found?.producerEpoch === producerEpoch ? found : undefined;
   const key = verificationKey(groupId, producerId);
-  if (known === undefined && !verifications.isValid(key, verified?.verification))
+  const needsVerification = known === undefined || command.isOwnerUnverified === true;
+  if (needsVerification && !verifications.isValid(key, verified?.verification))
     return refused({ type: 'unverified-transaction', verification: verifications.next });
   const transaction = known?.transaction ?? verified?.transaction ?? 0;
   const pending = new Map(Array.from(known?.offsets ?? [], ([topicId, ofTopic]) => [topicId, new Map(ofTopic)]));

@@ -96,7 +96,9 @@ function commitInTransaction(
     const id = parseProducerId(request.producerId);
     const broker = findBroker(call);
     if (!broker.ok) return broker;
-    if (!id.ok) return refused({ code: errorCodes['invalid-transaction-state'].code, refusal: undefined });
+    // If the transactional id is empty, a coordinator on another broker does not check the owner of the producer id.
+    if (!id.ok || request.transactionalId === '')
+      return refused({ code: errorCodes['invalid-transaction-state'].code, refusal: undefined });
     const access = { operation: 'write', resource: 'transactional-id', name: request.transactionalId } as const;
     const problem = findAccessProblem(call, access);
     if (problem !== undefined) return refused({ code: kafkaErrorCode(problem.error), refusal: undefined });

@@ -79,13 +79,15 @@ function append(core: PartitionCore, role: LeaderRole, event: ProduceEvent): voi
  */
 function findTransactionProblem(
   core: PartitionCore,
-  { batch: { producer }, verification }: ProduceEvent,
+  { batch: { producer }, verification, isOwnerUnverified }: ProduceEvent,
 ): ProduceProblem | undefined {
   assert(producer !== undefined, 'a transactional batch must have a producer');
   const { transactions } = core.producers;
   const { producerId, producerEpoch } = producer;
   const open = transactions.findOpen(producerId);
   if (open !== undefined) {
+    if (isOwnerUnverified === true && verification === undefined && open.producerEpoch === producerEpoch)
+      return { type: 'unverified-transaction', verification: core.verifications.next };
     if (open.producerEpoch === producerEpoch) return undefined;
     return producerEpoch > open.producerEpoch
       ? { type: 'transaction-ending' }

@@ -44,6 +44,8 @@ export interface ProduceEvent extends Request {
    * this problem.
    */
   readonly verification?: number | undefined;
+  /** If true, a batch without `verification` is rejected even if its transaction is already open in the partition. */
+  readonly isOwnerUnverified?: boolean | undefined;
   /**
    * Only for a marker: the first offset of the transaction that the marker must end (T4). If the offset is undefined,
    * the producer must have no open transaction.

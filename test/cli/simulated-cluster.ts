@@ -165,6 +165,7 @@ export class SimulatedCluster {
         request: unasked,
         list: unasked,
         check: unasked,
+        isVerifiedOwner: unasked,
         commitOffsets: unasked,
         waitUntilApplied: unasked,
       },

@@ -29,7 +29,7 @@ import type {
 import type { CatchUpRate } from '../../wire/api/node-admin.ts';
 import { internalTopicProblem } from '../metadata/client.ts';
 import { findLevelProblem } from '../metadata/problems.ts';
-import { checkAccess, findTopicProblem } from '../server/access.ts';
+import { checkAccess, checkAllNames, findTopicProblem } from '../server/access.ts';
 import type { ReadLimiter } from '../server/read-limiter.ts';
 import type { OpenStreams } from '../server/open-streams.ts';
 import type { ApiProblem } from '../server/problems.ts';
@@ -206,7 +206,16 @@ export async function produce(
         prepareBatch(call, { acks, ownedBatch, transactionalId, ...place }, decompression);
       if (problem !== undefined) return Promise.resolve({ ...place, problem });
       return new Promise((resolve, reject) => {
-        const terms = { acks, ownedBatch, leaderEpoch, deadlineMs, client: context.peer, expectedEndOffset };
+        const isOwnerUnverified = needsOwnerCheck(call, place, { ownedBatch, transactionalId });
+        const terms = {
+          acks,
+          ownedBatch,
+          leaderEpoch,
+          deadlineMs,
+          client: context.peer,
+          expectedEndOffset,
+          isOwnerUnverified,
+        };
         let waitsLeft = addsPartitions ? waitsMax : 0;
         handle.value.produce(terms, function onOutcome(end): void {
           const refusal = end.type === 'refused' ? end.problem : undefined;
@@ -241,6 +250,22 @@ export async function produce(
 
 interface BatchToWrite extends Pick<ProduceRequest, 'transactionalId'> {
   readonly ownedBatch: Uint8Array;
+}
+
+/**
+ * The ACLs contain transactional ids, but a partition knows only producer ids. Without a check by the coordinator, a
+ * client could send its own transactional id with the producer id of an open transaction of another user.
+ */
+function needsOwnerCheck(
+  { host, context }: LogCall,
+  participant: PartitionRef,
+  { ownedBatch, transactionalId = '' }: BatchToWrite,
+): boolean {
+  if (context.identity?.type !== 'client' || transactionalId === '') return false;
+  const { isTransactional, producerId: id } = new BatchHeader(ownedBatch);
+  return (
+    isTransactional && !host.transactions.isVerifiedOwner({ producerId: producerId(id), participant, transactionalId })
+  );
 }
 
 /**
@@ -323,10 +348,7 @@ function prepareBatch(
   const checked = checkProducedBatch(ownedBatch, rules);
   if (!checked.ok) return batchProblem(checked.problem);
   const { producerId: id, isTransactional } = checked.value;
-  // If the request contains no transactional id, the client needs the permission for all transactional ids. Otherwise,
-  // the client could write batches with the producer id of another user.
-  const owner = { operation: 'write', resource: 'transactional-id', name: transactionalId } as const;
-  const allowed = isTransactional ? checkAccess(context, image, owner) : ok(undefined);
+  const allowed = isTransactional ? checkTransactionalId(context, image, transactionalId) : ok(undefined);
   if (!allowed.ok) return allowed.problem;
   // The metadata of this broker may lack the latest producer ids, but an id that is much higher than the ids in the
   // metadata was never assigned. If the metadata contains no ids yet, the function uses the current time, because the
@@ -342,6 +364,15 @@ function prepareBatch(
   if (keyProblem !== undefined) return keyProblem;
   if (isAppendTime) new BatchHeader(ownedBatch).setAppendTime(Math.floor(nowMs));
   return undefined;
+}
+
+/**
+ * If the request contains no transactional id, the client needs the permission for all transactional ids. Otherwise,
+ * the client could write batches with the producer id of another user.
+ */
+function checkTransactionalId(context: RequestContext, image: MetadataImage, name: string): Result<void, ApiProblem> {
+  const access = { operation: 'write', resource: 'transactional-id', name } as const;
+  return name === '' ? checkAllNames(context, image, access) : checkAccess(context, image, access);
 }
 
 function findKeyProblem(header: BatchHeader, decompression: { remainingBytes: number }): PartitionError | undefined {

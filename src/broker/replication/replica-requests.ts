@@ -105,7 +105,7 @@ export class ReplicaRequests implements PartitionHandle {
 
   produce(request: ProduceArguments, onOutcome: (outcome: ProduceOutcome) => void): void {
     const { acks, ownedBatch, leaderEpoch, deadlineMs, client, verification, transactionStart } = request;
-    const { expectedEndOffset } = request;
+    const { expectedEndOffset, isOwnerUnverified } = request;
     // If this replica is not the leader, the client needs the address of the leader, and not an error about the disk.
     if (this.#options.disk.isFull && this.#options.view.role === 'leader' && request.usesDiskReserve !== true)
       return onOutcome({ type: 'refused', problem: { type: 'disk-full' } });
@@ -122,6 +122,7 @@ export class ReplicaRequests implements PartitionHandle {
       deadlineMs,
       client,
       verification,
+      isOwnerUnverified,
       transactionStart,
       expectedEndOffset,
     });

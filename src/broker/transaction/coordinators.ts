@@ -68,6 +68,8 @@ export interface TransactionCoordinatorServiceOptions {
 
 export type TransactionOutcomes = TransactionCallOutcome | ShardOutcome;
 
+type OwnerClaim = Pick<CheckTransaction, 'producerId' | 'participant' | 'transactionalId'>;
+
 export interface TransactionCoordinators {
   request(transactionalId: string, command: TransactionCommand): Promise<TransactionOutcomes>;
   list(partition: number): Promise<TransactionOutcomes>;
@@ -76,6 +78,8 @@ export interface TransactionCoordinators {
    * not respond.
    */
   check(request: Omit<CheckTransaction, 'type' | 'openSince'>): Promise<CheckedTransaction | undefined>;
+  /** Returns true if an earlier `check` for this participant has shown that the transactional id owns the producer id. */
+  isVerifiedOwner(claim: OwnerClaim): boolean;
   /**
    * Adds offsets of a group to the open transaction of a producer. This broker must be the coordinator of the group.
    */
@@ -117,6 +121,11 @@ const endingRetryMs = 5;
 const endingWaitMsMax = 2_000;
 /** To end transactions, this broker sends at most this number of requests to one other broker at the same time. */
 const endingMax = 256;
+const ownersMax = 50_000;
+
+function participantKey({ producerId, participant }: OwnerClaim): string {
+  return `${producerId}/${typeof participant === 'string' ? participant : topicIdPartitionText(participant)}`;
+}
 
 export class TransactionCoordinatorService implements TransactionCoordinators {
   readonly #options: TransactionCoordinatorServiceOptions;
@@ -127,6 +136,11 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   readonly #applying = new Map<string, Promise<void>>();
   /** Unanswered requests for the state of a transaction. The keys contain the producer and the participant. */
   readonly #checks = new Map<string, Promise<CheckedTransaction | undefined>>();
+  /**
+   * Transactional ids that a coordinator has confirmed. The keys contain the producer and the participant. Otherwise, a
+   * check for another partition could let a later batch overtake a batch that waits for its check.
+   */
+  readonly #owners = new Map<string, string>();
   /** One semaphore for each destination, so that a broker that does not respond delays only its own partitions. */
   readonly #ending = new Map<BrokerId, Semaphore>();
   readonly #unsubscribe: () => void;
@@ -173,13 +187,20 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
    * transaction yet. The method then asks again.
    */
   async check(request: Omit<CheckTransaction, 'type' | 'openSince'>): Promise<CheckedTransaction | undefined> {
-    const { producerId, producerEpoch, participant, transactionalId = '' } = request;
-    const place = typeof participant === 'string' ? participant : topicIdPartitionText(participant);
-    const key = `${producerId}/${producerEpoch}/${place}/${transactionalId}`;
+    const { producerEpoch, transactionalId = '' } = request;
+    const key = `${participantKey(request)}/${producerEpoch}/${transactionalId}`;
     const running = this.#checks.get(key);
     const checked = await (running ?? this.#startCheck(key, { type: 'check', openSince: undefined, ...request }));
+    if (checked?.state === 'open' && transactionalId !== '') {
+      if (this.#owners.size >= ownersMax) this.#owners.clear();
+      this.#owners.set(participantKey(request), transactionalId);
+    }
     if (running === undefined || checked?.state === 'open') return checked;
     return this.#check({ type: 'check', openSince: undefined, ...request });
+  }
+
+  isVerifiedOwner(claim: OwnerClaim): boolean {
+    return claim.transactionalId !== undefined && this.#owners.get(participantKey(claim)) === claim.transactionalId;
   }
 
   /**
@@ -189,8 +210,14 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   async commitOffsets(command: CommitInTransaction, cancelled: AbortSignal): Promise<GroupOutcome> {
     const { groupId, producerId, producerEpoch, transactionalId, addsGroup: addsParticipant = false } = command;
     let { verified } = command;
+    const isOwnerUnverified =
+      transactionalId !== undefined && !this.isVerifiedOwner({ producerId, participant: groupId, transactionalId });
     for (let attempts = 1; ; attempts += 1) {
-      const outcome = await this.#options.groups.request(groupId, { ...command, verified }, cancelled);
+      const outcome = await this.#options.groups.request(
+        groupId,
+        { ...command, verified, isOwnerUnverified },
+        cancelled,
+      );
       const isUnverified = outcome.type === 'refused' && outcome.problem.type === 'unverified-transaction';
       // If the previous transaction of the producer has ended since the verification, the verification is no longer
       // valid. This method then verifies the transaction again.
