@@ -3,7 +3,8 @@
  * and with the necessary ACL, and as an administrator. Also tests logins with SASL.
  */
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { inspect } from 'node:util';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { UserQuotas } from '../../src/api/log/quotas.ts';
 import { OpenStreams } from '../../src/api/server/open-streams.ts';
 import type { Identity } from '../../src/base/identity.ts';
@@ -37,6 +38,7 @@ import { topicNamed } from '../api/admin-server.ts';
 import { ManualClock, MemoryCall } from '../api/memory-call.ts';
 import { silentLog } from '../conformance/stream-grpc-fixture.ts';
 import { ClusterHarness, type CallerStream } from '../node/cluster-harness.ts';
+import { publicMethods } from '../node/invalid-requests.ts';
 import { testBatch } from '../partition/batch-fixture.ts';
 import { noTopicId } from './kafka-client.ts';
 import { apis } from './vectors.ts';
@@ -198,8 +200,10 @@ beforeAll(async () => {
 
 async function changeAcls(needed: string, change: 'added' | 'removed'): Promise<void> {
   const acls = needed.split(', ').map((written) => {
-    const [operation, resource, pattern = '*'] = written.split(' ') as [Acl['operation'], Acl['resource'], string?];
-    return { user: 'alice', permission: 'allow', operation, resource, pattern } as const;
+    const words = written.replace(/^deny /, '').split(' ');
+    const [operation, resource, pattern = '*'] = words as [Acl['operation'], Acl['resource'], string?];
+    const permission = written.startsWith('deny ') ? 'deny' : 'allow';
+    return { user: 'alice', permission, operation, resource, pattern } as const;
   });
   const command = { type: 'update-acls', added: [], removed: [], validateOnly: false, [change]: acls } as const;
   const codecs = [updateAclsRequestCodec, updateAclsResponseCodec] as const;
@@ -244,6 +248,12 @@ async function resultAs(identity: Identity, { api: { key }, versions }: (typeof 
   return errorCodesIn(response).some((code) => authorizationErrors.has(code)) ? 'denied' : 'ok';
 }
 
+function apiNamed(name: string): Api {
+  const api = apis.find((one) => one.name === name);
+  if (api === undefined) throw new Error(`the API ${name} has no table`);
+  return api;
+}
+
 const served = [...servedApis.values()];
 
 describe.each(served.map((one) => [one.api.name, one] as const))('%s', (name, one) => {
@@ -284,11 +294,6 @@ test('a client that can only read a group cannot commit offsets for a topic', as
 });
 
 test('a client without ACLs learns neither the names of groups nor which topics exist', async () => {
-  const apiNamed = (name: string) => {
-    const api = apis.find((one) => one.name === name);
-    if (api === undefined) throw new Error(`the API ${name} has no table`);
-    return api;
-  };
   caller = admin;
   const resource = { scope: 'group', groupId: groupId('secret-group') } as const;
   const configs = [{ name: 'group.consumer.session.timeout.ms', value: '50000' }];
@@ -506,29 +511,252 @@ test('a connection with a waiting request ends when the password of its user is 
   await changeAcls('read topic', 'removed');
 });
 
-test('a client cannot write records into the transaction of another user', async () => {
+/** Gives the ACLs to alice until the end of the test. */
+async function allow(acls: string): Promise<void> {
+  await changeAcls(acls, 'added');
+  onTestFinished(() => changeAcls(acls, 'removed'));
+}
+
+/** Sends a request on a new connection. The fields that `fields` lacks get the values of `requestFor`. */
+async function ask<Response = object>(identity: Identity, name: string, version: number, fields: object) {
+  const api = apiNamed(name);
+  const client = connectAs(identity);
+  const response = await send(client, api, version, { ...requestFor(api, api.request), ...fields });
+  client.stream.reset();
+  if (response === undefined) throw new Error(`the broker did not respond to ${name}`);
+  return response as Response;
+}
+
+/** Calls a gRPC method. Returns the name of the status, and the response or the error as text. */
+async function callAs(identity: Identity, name: string, request: object): Promise<{ status: string; text: string }> {
+  const method = publicMethods().find(({ path }) => path === `odradek.v1.${name}`);
+  if (method === undefined) throw new Error(`the method ${name} does not exist`);
+  caller = identity;
+  const reply = await cluster.callUnary(1, method.path, method.request.encode(request).finish());
+  return reply.ok
+    ? { status: 'ok', text: Buffer.from(reply.value).toString() }
+    : { status: reply.problem.name, text: reply.problem.message };
+}
+
+async function initProducer(transactionalId: string): Promise<number> {
   const administrator = connectAs(admin);
-  const coordinator = { key: 'payments', keyType: 1, coordinatorKeys: [] };
+  const coordinator = { key: transactionalId, keyType: 1, coordinatorKeys: [] };
   for (let errorCode = -1; errorCode !== 0;)
     errorCode = errorCodesIn(await send(administrator, findCoordinatorApi, 2, coordinator))[0] ?? -1;
-  const init = { transactionalId: 'payments', transactionTimeoutMs: 10_000 };
+  const init = { transactionalId, transactionTimeoutMs: 60_000 };
   let producer = { errorCode: -1, producerId: -1 };
   while (producer.errorCode !== 0)
     producer = (await send(administrator, initProducerIdApi, 4, init)) as typeof producer;
-  const identity = { id: producer.producerId, sequence: 0, isTransactional: true };
-  const records = testBatch('record', identity).ownedBytes;
-  const errorOf = async (client: CallerStream, transactionalId: string | null) => {
-    const partitionData = [{ index: 0, records: Uint8Array.from(records) }];
-    const topicData = [{ name: 'orders', topicId: noTopicId, partitionData }];
-    return errorCodesIn(
-      await send(client, produceApi, 12, { transactionalId, acks: -1, timeoutMs: 1000, topicData }),
-    )[0];
-  };
-  await changeAcls('write topic, write transactional-id own', 'added');
-  const client = connectAs(alice);
-  expect(await errorOf(client, null)).toBe(53);
-  expect(await errorOf(client, 'payments')).toBe(53);
-  expect(await errorOf(client, 'own')).toBe(48);
-  expect(await errorOf(administrator, 'payments')).toBe(0);
-  await changeAcls('write topic, write transactional-id own', 'removed');
+  return producer.producerId;
+}
+
+/** Writes a transactional batch to the topic `orders`, and returns the error code. */
+async function produceAs(identity: Identity, transactionalId: string | null, id: number, sequence = 0) {
+  const records = Uint8Array.from(testBatch('record', { id, sequence, isTransactional: true }).ownedBytes);
+  const topicData = [{ name: 'orders', topicId: noTopicId, partitionData: [{ index: 0, records }] }];
+  return errorCodesIn(await ask(identity, produceApi.name, 12, { transactionalId, timeoutMs: 1000, topicData }))[0];
+}
+
+/** Adds an offset of the group `billing` to a transaction, and returns the error code. */
+async function commitAs(identity: Identity, transactionalId: string, producerId: number) {
+  const fields = { transactionalId, producerId, generationIdOrMemberEpoch: -1 };
+  return errorCodesIn(await ask(identity, 'TxnOffsetCommit', 5, fields))[0];
+}
+
+describe('the transaction of another user', () => {
+  beforeAll(async () => {
+    await callAs(admin, 'GroupService/FetchOffsets', { group: 'billing' });
+    await cluster.run(1_000);
+  });
+
+  test('a client cannot write records into the transaction of another user', async () => {
+    const id = await initProducer('payments');
+    await allow('write topic, write transactional-id own');
+    expect(await produceAs(alice, null, id)).toBe(53);
+    expect(await produceAs(alice, 'payments', id)).toBe(53);
+    expect(await produceAs(alice, 'own', id)).toBe(48);
+    expect(await produceAs(admin, 'payments', id)).toBe(0);
+  });
+
+  test('a client cannot add records to a transaction that another user has begun in the partition', async () => {
+    const id = await initProducer('refunds');
+    expect(await produceAs(admin, 'refunds', id)).toBe(0);
+    await allow('write topic, write transactional-id own');
+    expect(await produceAs(alice, 'own', id, 1)).toBe(48);
+    await allow('write transactional-id refunds');
+    expect(await produceAs(alice, 'refunds', id, 1)).toBe(0);
+  });
+
+  test('a client can continue its transaction on a broker that has not verified the transactional id', async () => {
+    const id = await initProducer('orders-app');
+    const partitions = { v3AndBelowTransactionalId: 'orders-app', v3AndBelowProducerId: id };
+    expect(errorCodesIn(await ask(admin, 'AddPartitionsToTxn', 3, partitions))).toEqual([0]);
+    expect(await produceAs(admin, null, id)).toBe(0);
+    await allow('write topic, write transactional-id orders-app');
+    expect(await produceAs(alice, 'orders-app', id, 1)).toBe(0);
+  });
+
+  test('a batch without a transactional id is rejected if an ACL denies one transactional id', async () => {
+    const id = await initProducer('salaries');
+    expect(await produceAs(admin, 'salaries', id)).toBe(0);
+    await allow('write topic, write transactional-id, deny write transactional-id salaries');
+    expect([await produceAs(alice, null, id, 1), await produceAs(alice, '', id, 1)]).toEqual([53, 53]);
+  });
+
+  test('TxnOffsetCommit cannot change the offsets in the transaction of another user', async () => {
+    const id = await initProducer('invoices');
+    await allow('read group, describe topic, write transactional-id own');
+    expect(await commitAs(alice, 'own', id)).toBe(48);
+    expect(await commitAs(admin, 'invoices', id)).toBe(0);
+    expect(await commitAs(alice, 'own', id)).toBe(48);
+    expect(await commitAs(admin, 'invoices', id)).toBe(0);
+  });
+
+  test('TxnOffsetCommit rejects an empty transactional id', async () => {
+    const id = await initProducer('taxes');
+    expect(await commitAs(admin, 'taxes', id)).toBe(0);
+    await allow('read group, describe topic, write transactional-id, deny write transactional-id taxes');
+    expect(await commitAs(alice, '', id)).toBe(48);
+  });
+
+  test('CommitOffsets rejects a producer id from a client', async () => {
+    const producerId = await initProducer('receipts');
+    expect(await commitAs(admin, 'receipts', producerId)).toBe(0);
+    await allow('read group, describe topic');
+    const request = { group: 'billing', offsets: [{ topic: 'orders', offset: 7 }], producerId };
+    expect((await callAs(alice, 'GroupService/CommitOffsets', request)).status).toBe('invalid-argument');
+  });
+});
+
+test('a client cannot use or close the fetch session of another user', async () => {
+  await allow('read topic');
+  const { sessionId } = await ask<{ sessionId: number }>(admin, 'Fetch', 12, {});
+  const next = { sessionId, sessionEpoch: 1, forgottenTopicsData: [] };
+  expect(await ask(alice, 'Fetch', 12, next)).toMatchObject({ errorCode: 70 });
+  for (const sessionEpoch of [0, -1]) await ask(alice, 'Fetch', 12, { sessionId, sessionEpoch });
+  expect(await ask(admin, 'Fetch', 12, next)).toMatchObject({ errorCode: 0, sessionId });
+});
+
+describe('a topic that the client cannot describe', () => {
+  const hidden = 'hidden-topic';
+  let hiddenId = '';
+  const offsets = ['orders', hidden].map((topic) => ({ topic, offset: 0 }));
+
+  beforeAll(async () => {
+    caller = admin;
+    const codecs = [createTopicRequestCodec, createTopicResponseCodec] as const;
+    const request = { command: topicNamed(hidden), requestId: undefined };
+    hiddenId = (await cluster.call(1, 'TopicService/CreateTopic', codecs, request)).topicId ?? '';
+    await callAs(admin, 'GroupService/CommitOffsets', { group: 'source', offsets });
+  });
+
+  /** Checks that `read` returns the name of the topic to an administrator, but not to alice. */
+  async function expectHidden(read: (identity: Identity) => Promise<object>): Promise<void> {
+    const textFor = async (identity: Identity) => inspect(await read(identity), { depth: null });
+    expect(await textFor(alice)).not.toContain(hidden);
+    expect(await textFor(admin)).toContain(hidden);
+  }
+
+  test('ResetOffsets copies only the offsets of visible topics, and only from a visible group', async () => {
+    await allow('read group copy, describe topic orders');
+    const reset = () => callAs(alice, 'GroupService/ResetOffsets', { group: 'copy', likeGroup: 'source' });
+    expect((await reset()).status).toBe('permission-denied');
+    await allow('describe group source');
+    expect((await reset()).status).toBe('ok');
+    const { text } = await callAs(admin, 'GroupService/FetchOffsets', { group: 'copy' });
+    expect(text).toContain('orders');
+    expect(text).not.toContain(hidden);
+  });
+
+  test('the error of a commit does not contain the name for the id of the topic', async () => {
+    await allow('read group, write transactional-id');
+    const commit = { group: 'source', offsets: [{ topicId: hiddenId, offset: 1 }] };
+    const transact = { transactionalId: 'app', requestNumber: 1, offsets: [commit] };
+    for (const { status, text } of [
+      await callAs(alice, 'GroupService/CommitOffsets', commit),
+      await callAs(alice, 'TransactionService/Transact', transact),
+    ]) {
+      expect(status).toBe('permission-denied');
+      expect(text).not.toContain(hidden);
+    }
+  });
+
+  test('DeleteOffsets and GroupHeartbeat return the same error as for a missing topic', async () => {
+    await allow('all group, describe topic orders');
+    for (const topic of [hidden, 'missing']) {
+      const partitions = [{ topic, partitions: [0] }];
+      const deleted = await callAs(alice, 'GroupService/DeleteOffsets', { group: 'source', partitions });
+      const beat = { group: 'source', memberId: 'm1', memberEpoch: 1, owned: partitions };
+      const heartbeat = await callAs(alice, 'GroupService/GroupHeartbeat', beat);
+      expect([deleted.status, heartbeat.status]).toEqual(['permission-denied', 'permission-denied']);
+    }
+  });
+
+  test('DescribeProducers returns the same error as for a missing topic', async () => {
+    const topics = [hidden, 'missing'].map((name) => ({ name, partitionIndexes: [0] }));
+    expect(errorCodesIn(await ask(alice, 'DescribeProducers', 0, { topics }))).toEqual([29, 29]);
+  });
+
+  test('Produce and Fetch return the same error as for a missing topic', async () => {
+    const errorsFor = async (name: string) => {
+      const topicData = [{ name, topicId: noTopicId, partitionData: [{ index: 0, records: null }] }];
+      const topics = [{ topic: name, partitions: [{ partition: 0, fetchOffset: -5, partitionMaxBytes: 1 }] }];
+      const responses = [
+        await ask(alice, 'Produce', 12, { topicData }),
+        await ask(alice, 'Fetch', 12, { topics, sessionEpoch: -1 }),
+      ];
+      return JSON.stringify(responses).replaceAll(name, '');
+    };
+    expect(await errorsFor(hidden)).toBe(await errorsFor('missing'));
+  });
+
+  test('the subscriptions and assignments of other members do not contain the topic', async () => {
+    await allow('read group');
+    const member = { groupId: 'readers', rebalanceTimeoutMs: 10_000 };
+    const join = { ...member, subscribedTopicNames: [hidden] };
+    const { memberEpoch } = await ask<{ memberEpoch: number }>(admin, 'ConsumerGroupHeartbeat', 1, join);
+    await expectHidden((identity) => ask(identity, 'ConsumerGroupDescribe', 1, { groupIds: ['readers'] }));
+    const beat = await ask(alice, 'ConsumerGroupHeartbeat', 1, { ...member, memberEpoch, subscribedTopicNames: null });
+    expect(JSON.stringify(beat)).not.toContain(hidden);
+    await expectHidden((identity) =>
+      callAs(identity, 'GroupService/GroupHeartbeat', { group: 'readers', memberId: 'm1', memberEpoch }),
+    );
+  });
+
+  test.each(['subscription', 'assignment'])('DescribeGroups omits the %s with the topic', async (groupId) => {
+    await allow('describe group, describe topic orders');
+    // These bytes are a subscription to one topic, and also an assignment without partitions of this topic.
+    const bytesFor = (topic: string) =>
+      Buffer.from([0, 0, 0, 0, 0, 1, 0, topic.length, ...Buffer.from(topic), 0, 0, 0, 0]);
+    const [metadata, assignment] = (groupId === 'subscription' ? [hidden, 'orders'] : ['orders', hidden]).map(bytesFor);
+    const join = { groupId, memberId: '', protocolType: 'consumer', protocols: [{ name: 'range', metadata }] };
+    const { memberId, generationId } = await ask<Record<string, unknown>>(admin, 'JoinGroup', 3, join);
+    await ask(admin, 'SyncGroup', 3, { groupId, memberId, generationId, assignments: [{ memberId, assignment }] });
+    type Described = { groups: { members: Record<'memberMetadata' | 'memberAssignment', Uint8Array>[] }[] };
+    await expectHidden(async (identity) => {
+      const { groups } = await ask<Described>(identity, 'DescribeGroups', 5, { groups: [groupId] });
+      return (
+        groups[0]?.members.map((one) => Buffer.concat([one.memberMetadata, one.memberAssignment]).toString()) ?? []
+      );
+    });
+  });
+
+  test('the description of a transaction contains neither the topic nor hidden groups', async () => {
+    await allow('describe transactional-id');
+    const transactionalId = 'reports';
+    const producerId = await initProducer(transactionalId);
+    await ask(admin, 'AddPartitionsToTxn', 3, {
+      v3AndBelowTransactionalId: transactionalId,
+      v3AndBelowProducerId: producerId,
+      v3AndBelowTopics: [{ name: hidden, partitions: [0] }],
+    });
+    await ask(admin, 'AddOffsetsToTxn', 3, { transactionalId, producerId, groupId: `${hidden}-readers` });
+    await expectHidden((identity) => ask(identity, 'DescribeTransactions', 0, { transactionalIds: [transactionalId] }));
+    await expectHidden((identity) => callAs(identity, 'TransactionService/GetTransaction', { transactionalId }));
+  });
+
+  test('DescribeLogDirs omits the topic', async () => {
+    await allow('describe cluster');
+    await expectHidden((identity) => ask(identity, 'DescribeLogDirs', 4, { topics: null }));
+  });
 });
