@@ -217,6 +217,27 @@ test('consumers get the list of aborted transactions, and the client library ski
   expect((await kafka.call(listOffsetsApi, 5, latest)).topics[0]?.partitions[0]?.offset).toBe(6);
 });
 
+test('markers and aborted records after the committed offset of a group are no lag', async () => {
+  await client.admin().topics.create('lag', { partitions: 1 });
+  const producer = new TestProducer('lag', 'lag');
+  await producer.init();
+  const write = async (isCommitted: boolean): Promise<void> => {
+    await producer.add();
+    await producer.write('a');
+    await producer.commitOffset('laggards', 1);
+    await producer.end(isCommitted);
+    // The next transaction begins after the partition has the marker.
+    await producer.add();
+  };
+  const lags = async () => (await client.admin().groups.get('laggards')).partitions[0];
+  await write(true);
+  expect(await lags()).toMatchObject({ end: 2, lag: 0, lagMs: 0 });
+  await write(false);
+  expect(await lags()).toMatchObject({ end: 4, lag: 0, lagMs: 0 });
+  await producer.write('open');
+  expect(await lags()).toMatchObject({ lag: 1 });
+});
+
 test('producers with version 2 of the protocol add nothing before they write, and get a new epoch at the end', async () => {
   const versions = await kafka.call(apiVersionsApi, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' });
   expect(versions.finalizedFeatures).toContainEqual({

@@ -3,9 +3,10 @@
  * committed offset, and the age of the first of these records.
  */
 import type { BrokerId, TopicId } from '../../base/ids.ts';
-import type { Offset } from '../../base/positions.ts';
+import { offset as toOffset, type Offset } from '../../base/positions.ts';
 import { partitionsIn, type PartitionSet } from '../../group/topics.ts';
 import type { BrokerImage, MetadataImage } from '../../metadata/image.ts';
+import { AbortedBatches } from '../../record/aborted-batches.ts';
 import { BatchHeader } from '../../record/header.ts';
 import type {
   GroupDescription,
@@ -17,6 +18,8 @@ import { partitionsPerRequestMax, type OffsetSpec, type PartitionRef } from '../
 import { fetchBatches, listOffset, listOffsetsMethod, type LeaderReads } from '../log/leader-client.ts';
 
 const concurrentCallsMax = 32;
+/** The search for the next record of a group skips at most this number of markers and aborted batches. */
+const skippedBatchesMax = 16;
 
 export async function withLag(reads: LeaderReads, group: GroupDescription, wallMs: number): Promise<GroupDescription> {
   const partitions = await mapConcurrently(group.partitions, (partition) => lagOf(reads, partition, wallMs));
@@ -59,15 +62,31 @@ async function lagOf(
   if (end === undefined) return partition;
   const from = partition.offset ?? (await findOffset(reads, partition, { type: 'earliest' }));
   if (from === undefined) return { ...partition, end };
-  const lag = Math.max(0, end - from);
-  const sinceMs = lag === 0 ? wallMs : await findTimestamp(reads, partition, from);
+  const next = await findNextRecord(reads, partition, { from, end });
+  const lag = Math.max(0, end - next.offset);
+  const sinceMs = lag === 0 ? wallMs : next.timestampMs;
   return { ...partition, end, lag, lagMs: sinceMs && Math.max(0, Math.floor(wallMs - sinceMs)) };
 }
 
-async function findTimestamp(reads: LeaderReads, partition: PartitionRef, from: Offset): Promise<number | undefined> {
-  const read = await fetchBatches(reads, partition, { from, bytesMax: 1, maxWaitMs: 0 });
-  if (!read.ok || read.value.ownedBatches.length === 0) return undefined;
-  return new BatchHeader(read.value.ownedBatches).baseTimestampMs;
+/**
+ * Skips the markers and aborted batches at the offset `from`. A group that has processed all records would otherwise
+ * have a lag, because many consumers commit the offset after their last record, which is the offset of a marker.
+ */
+async function findNextRecord(
+  reads: LeaderReads,
+  partition: PartitionRef,
+  { from, end }: { readonly from: Offset; readonly end: Offset },
+): Promise<{ readonly offset: Offset; readonly timestampMs?: number }> {
+  let next = from;
+  for (let skipped = 0; next < end && skipped < skippedBatchesMax; skipped += 1) {
+    const read = await fetchBatches(reads, partition, { from: next, bytesMax: 1, maxWaitMs: 0 });
+    if (!read.ok || read.value.ownedBatches.length === 0) break;
+    const header = new BatchHeader(read.value.ownedBatches);
+    if (!header.isControl && !new AbortedBatches(read.value.aborted).includes(header))
+      return { offset: next, timestampMs: header.baseTimestampMs };
+    next = toOffset(header.nextOffset);
+  }
+  return { offset: next };
 }
 
 type PartitionOffsets = ReadonlyMap<TopicId, ReadonlyMap<number, Offset>>;
