@@ -189,6 +189,10 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
     this.#next = new PendingWrite(table);
   }
 
+  get groups(): GroupTable['groups'] {
+    return this.#table.groups;
+  }
+
   get wantsTicks(): boolean {
     return this.#table.groups.size > 0 || this.#classic.isActive;
   }

@@ -92,7 +92,7 @@ export interface CheckTransaction extends ProducerEpoch {
   /**
    * First offset of the open transaction of this producer. A partition sends this offset only if the transaction has
    * been open for a long time. The marker of the transaction can be missing after an unclean election, and the
-   * coordinator then writes the marker again (T9).
+   * coordinator then writes the marker again (T9). In the same situation, a group sends the offset 0.
    */
   readonly openSince: Offset | undefined;
   /**

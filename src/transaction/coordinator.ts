@@ -526,6 +526,19 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   }
 }
 
+/**
+ * T6: returns the state of a producer whose latest record is older than an unclean election. The lost records may have
+ * assigned any later epoch, so the producer gets the last epoch. This epoch fences all instances of the program, and the
+ * next instance gets a new producer id. An open transaction is aborted, because the record may lack some of its
+ * participants.
+ *
+ * The coordinator does not have to write this state, because all later coordinators compute the same state (T3).
+ */
+export function afterUncleanElection(producer: TransactionalProducer): TransactionalProducer {
+  const phase = producer.phase === 'ongoing' ? 'prepare-abort' : producer.phase;
+  return { ...producer, producerEpoch: producerEpochMax + 1, replacedEpoch: undefined, phase };
+}
+
 function hasOutcome({ phase }: TransactionalProducer, outcome: TransactionOutcome): boolean {
   return phase === `prepare-${outcome}` || phase === `complete-${outcome}`;
 }

@@ -3,7 +3,7 @@
  * broker leads.
  */
 import { assert } from '../../base/assert.ts';
-import { topicIdPartitionText, type BrokerId, type GroupId, type TopicIdPartition } from '../../base/ids.ts';
+import { topicIdPartitionText, type BrokerId, type GroupId, type ProducerId, type TopicIdPartition } from '../../base/ids.ts';
 import type {
   CallOutcome,
   CoordinatorEffect,
@@ -141,10 +141,20 @@ const groupEvents: Omit<CoordinatorEvents<GroupCommand, CoordinatorEvent>, 'tick
   lostLeadership: (moment) => ({ type: 'lost-leadership', ...moment }),
 };
 
+/** Identifies the offsets that wait in a group for the end of their transaction. */
+export interface PendingOffsets {
+  readonly groupId: GroupId;
+  readonly producerId: ProducerId;
+  readonly producerEpoch: number;
+  readonly transaction: number;
+}
+
 export interface GroupCoordinators {
   request(groupId: GroupId, command: GroupCommand, cancelled?: AbortSignal): Promise<GroupOutcome>;
   /** Lists the groups in a partition of `__groups`. */
   list(partition: number, options?: Omit<ListGroups, 'type'>): Promise<GroupOutcome>;
+  /** Lists the open transactions of all groups that this broker coordinates. */
+  pendingOffsets(): Iterable<PendingOffsets>;
 }
 
 type GroupShard = CoordinatorShard<GroupCommand, CallOutcome, CoordinatorEvent, CoordinatorEffect>;
@@ -171,6 +181,14 @@ export class GroupCoordinatorService implements GroupCoordinators {
 
   list(partition: number, options: Omit<ListGroups, 'type'> = {}): Promise<GroupOutcome> {
     return this.#request(partition, { type: 'list-groups', ...options });
+  }
+
+  *pendingOffsets(): Iterable<PendingOffsets> {
+    for (const { core } of this.#shards.all)
+      if (core instanceof GroupCoordinator)
+        for (const { groupId, transactions } of core.groups.values())
+          for (const [producerId, { producerEpoch, transaction }] of transactions)
+            yield { groupId, producerId, producerEpoch, transaction };
   }
 
   stop(): void {

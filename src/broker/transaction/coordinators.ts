@@ -24,6 +24,7 @@ import type {
   TransactionParticipant,
 } from '../../transaction/commands.ts';
 import {
+  afterUncleanElection,
   TransactionCoordinator,
   transactionTickMs,
   type TransactionalProducers,
@@ -353,10 +354,12 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
       usesDiskReserve: true,
     });
     const producers: TransactionalProducers = new Map();
-    const loaded = await log.load((entry) => {
+    const uncleanEpoch = findPartition(quorum.image, key)?.uncleanEpoch ?? 0;
+    const loaded = await log.load((entry, { epoch = 0 }) => {
       if (entry.type === 'no-op') return;
-      if (entry.value === undefined) producers.delete(entry.transactionalId);
-      else producers.set(entry.transactionalId, entry.value);
+      const { transactionalId, value } = entry;
+      if (value === undefined) producers.delete(transactionalId);
+      else producers.set(transactionalId, epoch < uncleanEpoch ? afterUncleanElection(value) : value);
     });
     if (!loaded.ok) return undefined;
     const { recordCount, unreadableCount } = loaded.value;

@@ -2,26 +2,28 @@
  * Ends transactions whose marker is missing (T9). An unclean election can remove the marker of a transaction that the
  * coordinator has already completed. In the log of the partition leader, the transaction is then open again, and
  * consumers would wait for its end forever. The leader therefore asks the coordinator about every transaction that is
- * open for a long time.
+ * open for a long time. A group coordinator does the same for offsets that wait for the end of a transaction.
  */
-import { topicIdPartitionText, type ClusterId, type TopicIdPartition } from '../../base/ids.ts';
-import { leaderEpoch as toLeaderEpoch, type Offset } from '../../base/positions.ts';
+import { topicIdPartitionText, type ClusterId } from '../../base/ids.ts';
+import { leaderEpoch as toLeaderEpoch, offset, type Offset } from '../../base/positions.ts';
 import type { OpenTransaction } from '../../partition/transactions.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { EventLog } from '../../ports/event-log.ts';
-import type { CheckedTransaction } from '../../transaction/commands.ts';
+import type { CheckedTransaction, TransactionParticipant } from '../../transaction/commands.ts';
 import type { ApplyOutcomeRequest, ApplyOutcomeResponse } from '../../transaction/messages.ts';
+import type { GroupCoordinators, PendingOffsets } from '../coordinator/groups.ts';
 import type { ReplicaDriver } from '../replication/replica-driver.ts';
 
 export interface HangingTransactionsOptions {
   readonly clusterId: ClusterId;
   readonly drivers: () => Iterable<Pick<ReplicaDriver, 'key' | 'view'>>;
+  readonly groups: Pick<GroupCoordinators, 'pendingOffsets' | 'request'>;
   readonly clock: Clock;
   readonly eventLog: EventLog;
   readonly check: (request: {
     readonly producerId: OpenTransaction['producerId'];
     readonly producerEpoch: number;
-    readonly participant: TopicIdPartition;
+    readonly participant: TransactionParticipant;
     readonly openSince: Offset;
   }) => Promise<CheckedTransaction | undefined>;
   readonly applyOutcome: (request: ApplyOutcomeRequest) => Promise<ApplyOutcomeResponse | undefined>;
@@ -65,20 +67,40 @@ export class HangingTransactions {
   }
 
   async #checkAll(): Promise<void> {
-    const { drivers, clock } = this.#options;
+    const { drivers, groups, clock } = this.#options;
     const before = this.#seenMs;
     const nowMs = clock.monotonicMs();
     const due: (() => Promise<void>)[] = [];
     this.#seenMs = new Map();
+    const observe = (key: string, resolve: () => Promise<void>): void => {
+      const seenMs = before.get(key) ?? nowMs;
+      const isDue = nowMs - seenMs >= hangingMs;
+      this.#seenMs.set(key, isDue ? nowMs : seenMs);
+      if (isDue) due.push(resolve);
+    };
     for (const driver of drivers())
       for (const open of driver.view.role === 'leader' ? driver.view.transactions.openTransactions : []) {
         const key = `${topicIdPartitionText(driver.key)}/${open.producerId}/${open.firstOffset}`;
-        const seenMs = before.get(key) ?? nowMs;
-        const isDue = nowMs - seenMs >= hangingMs;
-        this.#seenMs.set(key, isDue ? nowMs : seenMs);
-        if (isDue) due.push(() => this.#resolve(driver, open));
+        observe(key, () => this.#resolve(driver, open));
       }
+    for (const pending of groups.pendingOffsets())
+      observe(`group ${pending.groupId}/${pending.producerId}/${pending.transaction}`, () => this.#resolveOffsets(pending));
     for (const resolve of due) await resolve();
+  }
+
+  /**
+   * Discards offsets whose transaction is no longer open. The transaction coordinator does not store the groups of an
+   * ended transaction, so it cannot send the outcome again.
+   */
+  async #resolveOffsets(pending: PendingOffsets): Promise<void> {
+    const { check, groups, eventLog } = this.#options;
+    const { groupId, producerId, producerEpoch, transaction } = pending;
+    // Without `openSince`, the state would be `fenced` while the outcome for an earlier epoch is still on its way.
+    const checked = await check({ producerId, producerEpoch, participant: groupId, openSince: offset(0) });
+    if ((checked?.state !== 'none' && checked?.state !== 'unknown') || this.#isOver) return;
+    eventLog.emit('warn', 'discarding the offsets of a transaction that is no longer open', { ...pending });
+    // T4: the request has no effect if the group has received the outcome since the check.
+    await groups.request(groupId, { type: 'end-transaction', groupId, producerId, transaction, outcome: 'abort' });
   }
 
   async #resolve({ key, view }: Pick<ReplicaDriver, 'key' | 'view'>, open: OpenTransaction): Promise<void> {

@@ -3,20 +3,22 @@
  * `orders` has one partition without a leader, one on this broker, and one on a broker that never responds.
  */
 import { expect, test } from 'vitest';
-import { brokerId, clusterId, producerId, type TopicIdPartition } from '../../../src/base/ids.ts';
+import { brokerId, clusterId, groupId, producerId } from '../../../src/base/ids.ts';
 import { MetricsPage } from '../../../src/base/metrics.ts';
 import { leaderEpoch, offset, type Offset } from '../../../src/base/positions.ts';
 import { CoordinatorLog } from '../../../src/broker/coordinator/log.ts';
-import type { GroupCoordinators } from '../../../src/broker/coordinator/groups.ts';
+import type { GroupCoordinators, PendingOffsets } from '../../../src/broker/coordinator/groups.ts';
 import type { PartitionHandle } from '../../../src/broker/partition-handles.ts';
 import {
   TransactionCoordinatorService,
   type TransactionCoordinatorServiceOptions,
 } from '../../../src/broker/transaction/coordinators.ts';
+import type { GroupCommand } from '../../../src/group/commands.ts';
 import { transactionsTopic } from '../../../src/metadata/image.ts';
 import { assignOffsets, newBatch } from '../../../src/partition/batch.ts';
 import type { OpenTransaction } from '../../../src/partition/transactions.ts';
 import type { Channel } from '../../../src/ports/stream.ts';
+import type { TransactionParticipant } from '../../../src/transaction/commands.ts';
 import type { TransactionalProducer } from '../../../src/transaction/records.ts';
 import { transactionLogCodec, transactionServiceCodecs } from '../../../src/wire/internal/transactions.ts';
 import { ManualClock } from '../../api/memory-call.ts';
@@ -24,6 +26,7 @@ import { silentLog } from '../../conformance/stream-grpc-fixture.ts';
 import {
   created,
   imageAfter,
+  partitionChanged,
   partitionCreated,
   partitionOn,
   registered,
@@ -40,6 +43,11 @@ const image = imageAfter([
   ],
   [{ ...partitionOn(1), leader: undefined }, partitionOn(1), partitionOn(2)].map((one) => partitionCreated(2, one)),
 ]);
+const afterUncleanElection = imageAfter(
+  [[partitionChanged(1, [1, 1], { leader: brokerId(1), recovery: 'recovering' })]],
+  image,
+);
+const billing = groupId('billing');
 const [withoutLeader, onThisBroker, onSilentBroker] = [0, 1, 2].map((partition) => ({
   topicId: topicOf(2),
   partition,
@@ -51,9 +59,9 @@ function memoryLog(): PartitionHandle {
   const logStartOffset = offset(0);
   const facts = { leaderEpoch: leaderEpoch(0), timestampMs: undefined, highWatermark: undefined, logStartOffset };
   const handle: Partial<PartitionHandle> = {
-    produce({ ownedBatch }, onOutcome) {
+    produce({ ownedBatch, leaderEpoch: epoch = leaderEpoch(0) }, onOutcome) {
       const at = offset(batches.length);
-      batches.push(assignOffsets(newBatch(ownedBatch), at, leaderEpoch(0)).ownedBytes);
+      batches.push(assignOffsets(newBatch(ownedBatch), at, epoch).ownedBytes);
       onOutcome({ type: 'done', baseOffset: at, logStartOffset });
     },
     listOffset: ({ spec }) =>
@@ -71,6 +79,9 @@ class CoordinatorStage {
   readonly clock = new ManualClock();
   readonly faults: unknown[] = [];
   readonly markers: Uint8Array[] = [];
+  readonly groupCommands: GroupCommand[] = [];
+  pendingOffsets: readonly PendingOffsets[] = [];
+  image = image;
   /** First offset of the open transaction in each partition of `orders`. */
   openSince: Offset | undefined;
   readonly #log = memoryLog();
@@ -88,33 +99,46 @@ class CoordinatorStage {
   /** Starts the coordinator with one transaction for each participant. */
   async start(
     phase: TransactionalProducer['phase'],
-    participants: readonly (TopicIdPartition | undefined)[],
-    drivers: TransactionCoordinatorServiceOptions['drivers'] = () => [],
+    participants: readonly (TransactionParticipant | undefined)[],
+    drivers?: TransactionCoordinatorServiceOptions['drivers'],
   ): Promise<TransactionCoordinatorService> {
     const { clock } = this;
-    const producer = { producerEpoch: 0, replacedEpoch: undefined, timeoutMs: 60_000, transaction: 1, phase };
+    const producer = { producerEpoch: 0, replacedEpoch: undefined, timeoutMs: 600_000, transaction: 1, phase };
     const times = { startedMs: phase === 'ongoing' ? clock.wallMs() : undefined, changedMs: clock.wallMs() };
-    const entries = participants.map((partition, at) => {
-      const partitions = partition === undefined ? [] : [partition];
-      const value = { producerId: producerId(12 * (at + 1)), ...producer, ...times, partitions, groups: [] };
+    const entries = participants.map((participant, at) => {
+      const partitions = typeof participant === 'object' ? [participant] : [];
+      const groups = typeof participant === 'string' ? [participant] : [];
+      const value = { producerId: producerId(12 * (at + 1)), ...producer, ...times, partitions, groups };
       return { type: 'producer', transactionalId: `app-${at}`, value } as const;
     });
     const written = { partitionHandle: this.#log, leaderEpoch: leaderEpoch(0), isOnlyReplica: () => true };
     await new CoordinatorLog({ ...written, codec: transactionLogCodec, clock }).write(entries);
+    return this.load(drivers);
+  }
+
+  /** Starts a coordinator with the existing log. */
+  load(drivers: TransactionCoordinatorServiceOptions['drivers'] = () => []): TransactionCoordinatorService {
+    const groups: Partial<GroupCoordinators> = {
+      pendingOffsets: () => this.pendingOffsets,
+      request: (_group, command) => {
+        this.groupCommands.push(command);
+        return Promise.resolve({ type: 'done', answer: { type: 'transaction-ended' } });
+      },
+    };
     return new TransactionCoordinatorService({
       brokerId: brokerId(1),
       clusterId: clusterId('c'.repeat(32)),
-      quorum: { image, onChange: () => () => {} },
+      quorum: { image: this.image, onChange: () => () => {} },
       partitionHandles: {
         logs: () => [],
         find: ({ topicId }) => (topicId === topicOf(2) ? (this.#orders as PartitionHandle) : this.#log),
       },
       drivers,
-      groups: {} as GroupCoordinators,
+      groups: groups as GroupCoordinators,
       network: { channel: () => silentChannel },
       logCodec: transactionLogCodec,
       codecs: transactionServiceCodecs,
-      clock,
+      clock: this.clock,
       eventLog: silentLog,
       onFatal: (fault) => this.faults.push(fault),
     });
@@ -174,5 +198,47 @@ test.each([
   }
   await expect.poll(add).toMatchObject({ type: 'done' });
   expect(stage.markers).toHaveLength(markers);
+  service.stop();
+});
+
+test('T6: after an unclean election, the coordinator fences its producers and assigns new producer ids', async () => {
+  const stage = new CoordinatorStage();
+  stage.image = afterUncleanElection;
+  // The log contains epoch 0. The previous coordinator has also assigned epoch 1, but this record is lost.
+  const service = await stage.start('ongoing', [onThisBroker]);
+  const transactionalId = 'app-0';
+  const ofEpoch = (id: number, producerEpoch: number) =>
+    ({ type: 'add', transactionalId, producerId: producerId(id), producerEpoch, partitions: [], groups: [] }) as const;
+  for (const epoch of [0, 1])
+    await expect
+      .poll(() => service.request(transactionalId, ofEpoch(12, epoch)))
+      .toMatchObject({ problem: { type: 'producer-fenced' } });
+  await expect.poll(() => stage.markers).toHaveLength(1);
+  const init = { type: 'init-producer', transactionalId, timeoutMs: 1_000, current: undefined } as const;
+  await expect
+    .poll(() => service.request(transactionalId, { ...init, newProducerId: producerId(24) }))
+    .toMatchObject({ answer: { producerId: 24, producerEpoch: 0 } });
+  service.stop();
+  // The new producer id is still valid for the next coordinator.
+  const next = stage.load();
+  await expect.poll(() => next.request(transactionalId, ofEpoch(24, 0))).toMatchObject({ type: 'done' });
+  next.stop();
+});
+
+test.each([
+  ['discards the offsets of a transaction that has ended', 'complete-commit', 12, 1],
+  ['discards the offsets of an unknown producer', 'ongoing', 24, 1],
+  ['keeps the offsets of an open transaction', 'ongoing', 12, 0],
+] as const)('T9: after a minute, a group %s', async (_does, phase, id, aborts) => {
+  const stage = new CoordinatorStage();
+  const pending = { groupId: billing, producerId: producerId(id), transaction: 1 };
+  stage.pendingOffsets = [{ ...pending, producerEpoch: 0 }];
+  const service = await stage.start(phase, [phase === 'ongoing' ? billing : undefined]);
+  for (let checks = 0; checks < 8; checks += 1) {
+    stage.clock.advance(10_000);
+    await expect.poll(() => service.list(0)).toMatchObject({ type: 'done' });
+  }
+  const abort = { type: 'end-transaction', ...pending, outcome: 'abort' };
+  expect(stage.groupCommands).toEqual(Array.from({ length: aborts }, () => abort));
   service.stop();
 });
