@@ -349,6 +349,15 @@ export const transactionMutants: readonly Mutant[] = [
     breaks: /markers and aborted records after the committed offset/,
   },
   {
+    id: 'X95',
+    bug: 'a producer must repeat the first request of each transaction after a backoff (CONCURRENT_TRANSACTIONS)',
+    file: 'src/broker/transaction/coordinators.ts',
+    find: 'await this.waitUntilApplied(command.transactionalId);',
+    replace: 'await Promise.resolve();',
+    tests: service,
+    breaks: /the next transaction begins without a retry/,
+  },
+  {
     id: 'X85',
     bug: 'a client reports that a transaction had no effect, although the crashed leader may have written its batch',
     file: 'src/client/cluster-calls.ts',

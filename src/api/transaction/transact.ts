@@ -9,7 +9,7 @@ import { ok, refused, type Result } from '../../base/result.ts';
 import { findCoordinatorPartition, findTransactionCoordinator } from '../../broker/coordinator/find-coordinator.ts';
 import { transactLevel } from '../../metadata/features.ts';
 import { isInternalTopic, type MetadataImage } from '../../metadata/image.ts';
-import { delay, type Clock } from '../../ports/clock.ts';
+import { delay } from '../../ports/clock.ts';
 import { BatchHeader } from '../../record/header.ts';
 import { checkProducedBatch } from '../../record/validate.ts';
 import type { ProducerEpoch, TransactionAnswer } from '../../transaction/commands.ts';
@@ -44,11 +44,6 @@ import { transactionProblem } from './problems.ts';
 const batchesPerPartitionMax = 5;
 /** The coordinator aborts a transaction that is still open after this time. */
 const transactionTimeoutMs = 60_000;
-/**
- * Maximum time to wait after the commit until consumers can read the records. After this time, the node sends the
- * response even if a partition has no leader, because the transaction is already committed.
- */
-const appliedWaitMsMax = 1_000;
 /** Interval between retries while the previous transaction is still ending, which usually takes a few milliseconds. */
 const retryMs = { min: 1, max: 50 } as const;
 
@@ -150,20 +145,13 @@ async function runTransaction(
   });
   if (ended.type === 'done') {
     // The node waits until all partitions know the outcome, so that consumers can then read the committed records.
-    await waitAtMost(options.clock, appliedWaitMsMax, call.host.transactions.waitUntilApplied(transactionalId));
+    await call.host.transactions.waitUntilApplied(transactionalId);
     return problem === undefined ? ok(undefined) : refused(abortedProblem(problem));
   }
   // Another attempt of the same request has committed the transaction.
   if (ended.type === 'refused' && ended.problem.type === 'invalid-state' && isCommitted(ended.problem.phase))
     return ok(undefined);
   return refused(transactionProblem(transactionalId, ended));
-}
-
-function waitAtMost(clock: Clock, waitMs: number, work: Promise<void>): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const timer = clock.callAfterMs(waitMs, resolve);
-    work.then(resolve, reject).finally(() => timer.cancel());
-  });
 }
 
 function isCommitted(phase: TransactionPhase): boolean {

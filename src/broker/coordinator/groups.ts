@@ -3,7 +3,13 @@
  * broker leads.
  */
 import { assert } from '../../base/assert.ts';
-import { topicIdPartitionText, type BrokerId, type GroupId, type ProducerId, type TopicIdPartition } from '../../base/ids.ts';
+import {
+  topicIdPartitionText,
+  type BrokerId,
+  type GroupId,
+  type ProducerId,
+  type TopicIdPartition,
+} from '../../base/ids.ts';
 import type {
   CallOutcome,
   CoordinatorEffect,

@@ -87,7 +87,8 @@ export interface TransactionCoordinators {
   commitOffsets(command: CommitInTransaction, cancelled: AbortSignal): Promise<GroupOutcome>;
   /**
    * Resolves when all partitions and groups of the producer's last transaction know whether it was committed or
-   * aborted. If it was committed, consumers can then read the records of the transaction.
+   * aborted. If it was committed, consumers can then read the records of the transaction. Resolves after one second
+   * at the latest.
    */
   waitUntilApplied(transactionalId: string): Promise<void>;
 }
@@ -118,8 +119,8 @@ const transactionEvents: CoordinatorEvents<TransactionCommand, TransactionEvent>
 const retryMs = 20;
 const retryMsMax = 1_000;
 const verificationsMax = 4;
-const endingRetryMs = 5;
-const endingWaitMsMax = 2_000;
+/** Maximum time for which a request waits for the markers of a transaction, because a partition may have no leader. */
+const appliedWaitMsMax = 1_000;
 /** To end transactions, this broker sends at most this number of requests to one other broker at the same time. */
 const endingMax = 256;
 const ownersMax = 50_000;
@@ -233,7 +234,12 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   }
 
   waitUntilApplied(transactionalId: string): Promise<void> {
-    return this.#applying.get(transactionalId) ?? Promise.resolve();
+    const applying = this.#applying.get(transactionalId);
+    if (applying === undefined) return Promise.resolve();
+    return new Promise((resolve, reject) => {
+      const timer = this.#options.clock.callAfterMs(appliedWaitMsMax, resolve);
+      applying.then(resolve, reject).finally(() => timer.cancel());
+    });
   }
 
   writeMetrics(page: MetricsPage): void {
@@ -261,30 +267,24 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
     if (topic !== undefined) this.#hanging.start();
   }
 
-  #request(coordinator: CoordinatorPartition | undefined, command: TransactionCommand): Promise<TransactionOutcomes> {
+  /**
+   * The first request of a transaction usually arrives before the previous transaction has ended in all its
+   * participants. The request waits for this end, because a client would retry a rejected request only after a backoff.
+   */
+  async #request(
+    coordinator: CoordinatorPartition | undefined,
+    command: TransactionCommand,
+  ): Promise<TransactionOutcomes> {
+    const mayBegin = command.type === 'add' || (command.type === 'check' && command.addsParticipant === true);
+    if (mayBegin && command.transactionalId !== undefined) await this.waitUntilApplied(command.transactionalId);
     const shard = this.#shards.find(coordinator?.key.partition ?? -1);
-    return shard?.request(command) ?? Promise.resolve({ type: 'not-coordinator' });
+    return shard?.request(command) ?? { type: 'not-coordinator' };
   }
 
   #startCheck(key: string, command: CheckTransaction): Promise<CheckedTransaction | undefined> {
-    const checking = this.#checkWhenEnded(command).finally(() => this.#checks.delete(key));
+    const checking = this.#check(command).finally(() => this.#checks.delete(key));
     this.#checks.set(key, checking);
     return checking;
-  }
-
-  /**
-   * The first request of a transaction can arrive before the previous transaction has ended in all its participants.
-   * The check then waits until the previous transaction has ended.
-   */
-  async #checkWhenEnded(command: CheckTransaction): Promise<CheckedTransaction | undefined> {
-    const { clock } = this.#options;
-    const endMs = clock.monotonicMs() + endingWaitMsMax;
-    for (let waitMs = endingRetryMs; ; waitMs = Math.min(2 * waitMs, 10 * endingRetryMs)) {
-      const checked = await this.#check(command);
-      const isWaiting = command.addsParticipant === true && checked?.state === 'ending';
-      if (!isWaiting || this.#isOver || clock.monotonicMs() + waitMs > endMs) return checked;
-      await delay(clock, waitMs);
-    }
   }
 
   async #check(command: CheckTransaction): Promise<CheckedTransaction | undefined> {

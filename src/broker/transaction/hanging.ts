@@ -84,7 +84,9 @@ export class HangingTransactions {
         observe(key, () => this.#resolve(driver, open));
       }
     for (const pending of groups.pendingOffsets())
-      observe(`group ${pending.groupId}/${pending.producerId}/${pending.transaction}`, () => this.#resolveOffsets(pending));
+      observe(`group ${pending.groupId}/${pending.producerId}/${pending.transaction}`, () =>
+        this.#resolveOffsets(pending),
+      );
     for (const resolve of due) await resolve();
   }
 

@@ -82,6 +82,8 @@ class CoordinatorStage {
   readonly groupCommands: GroupCommand[] = [];
   pendingOffsets: readonly PendingOffsets[] = [];
   image = image;
+  /** If false, the partitions of `orders` reject markers. */
+  acceptsMarkers = true;
   /** First offset of the open transaction in each partition of `orders`. */
   openSince: Offset | undefined;
   readonly #log = memoryLog();
@@ -91,6 +93,7 @@ class CoordinatorStage {
         ? undefined
         : { producerId: producer, producerEpoch: 0, firstOffset: this.openSince },
     produce: ({ ownedBatch }, onOutcome) => {
+      if (!this.acceptsMarkers) return onOutcome({ type: 'refused', problem: { type: 'recovering' } });
       this.markers.push(ownedBatch);
       onOutcome({ type: 'done', baseOffset: offset(0), logStartOffset: offset(0) });
     },
@@ -200,6 +203,30 @@ test.each([
   expect(stage.markers).toHaveLength(markers);
   service.stop();
 });
+
+test.each([
+  ['version 1', { type: 'add', partitions: [], groups: [billing] }, { type: 'added' }],
+  [
+    'version 2',
+    { type: 'check', participant: billing, openSince: undefined, addsParticipant: true },
+    { state: 'open' },
+  ],
+] as const)(
+  'the next transaction begins without a retry when the markers are written (%s)',
+  async (_name, command, answer) => {
+    const stage = new CoordinatorStage();
+    stage.acceptsMarkers = false;
+    const service = await stage.start('prepare-commit', [onThisBroker]);
+    await expect.poll(() => service.list(0)).toMatchObject({ type: 'done' });
+    const producer = { transactionalId: 'app-0', producerId: producerId(12), producerEpoch: 0 };
+    const begun = service.request('app-0', { ...command, ...producer });
+    await service.list(0);
+    stage.acceptsMarkers = true;
+    stage.clock.advance(20);
+    expect(await begun).toMatchObject({ answer });
+    service.stop();
+  },
+);
 
 test('T6: after an unclean election, the coordinator fences its producers and assigns new producer ids', async () => {
   const stage = new CoordinatorStage();
