@@ -25,6 +25,8 @@ public class TransactionLoad {
             producer.start();
             producers.add(producer);
         }
+        // A new cluster first creates its internal topics, which can take many seconds.
+        while (committed.get() == 0 && producers.stream().allMatch(Thread::isAlive)) Thread.sleep(100);
         for (int second = 0; second < Integer.parseInt(args[3]); second += 1) {
             long before = committed.get();
             long startedNs = System.nanoTime();
@@ -37,7 +39,10 @@ public class TransactionLoad {
 
     @SuppressWarnings("removal")
     private static void commitAll(String brokers, String topic, String name, AtomicLong committed) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", brokers, "transactional.id", name);
+        // Kafka rejects the offsets while the previous transaction is ending. With the default backoff of 100 ms, the
+        // program would mostly measure this backoff.
+        Map<String, Object> settings =
+                Map.of("bootstrap.servers", brokers, "transactional.id", name, "retry.backoff.ms", 5);
         var bytes = new ByteArraySerializer();
         var producer = new KafkaProducer<>(settings, bytes, bytes);
         var value = new byte[100];

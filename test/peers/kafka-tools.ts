@@ -25,6 +25,10 @@ const recordsMax = 1_000_000_000;
 const warmUpSeconds = 5;
 /** Time in which a program starts and connects. */
 const startSeconds = 2;
+/** Java compiles a method after thousands of calls, and the load of transactions has few requests per second. */
+const transactionWarmUpSeconds = 60;
+/** Maximum time until a new cluster has committed its first transaction. */
+const firstTransactionSecondsMax = 60;
 /** A rate that all measured clusters reach. */
 export const pacedRecordsPerSecond = 20_000;
 const storedRecords = 2_000_000;
@@ -74,11 +78,11 @@ export async function transactionRate(
   producers: number,
 ): Promise<Figure> {
   const program = fileURLToPath(new URL('TransactionLoad.java', import.meta.url));
-  const load = [endpoints.join(','), topic, producers, startSeconds + warmUpSeconds + seconds].map(String);
-  const lastsMsMax = 1000 * (3 * startSeconds + warmUpSeconds + seconds);
+  const load = [endpoints.join(','), topic, producers, transactionWarmUpSeconds + seconds].map(String);
+  const lastsMsMax = 1000 * (firstTransactionSecondsMax + transactionWarmUpSeconds + seconds);
   const pattern = /([\d.]+) transactions\/sec/g;
   const rates = await toolFigures({ command: 'java', words: ['-cp', classes, program, ...load], pattern, lastsMsMax });
-  return figureOf('transactions/s', rates.slice(startSeconds + warmUpSeconds));
+  return figureOf('transactions/s', rates.slice(transactionWarmUpSeconds));
 }
 
 interface ProducerCall extends Omit<ProducerRun, 'seconds'> {
