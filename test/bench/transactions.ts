@@ -1,7 +1,10 @@
 /**
- * Measures transactions of the client library on three real brokers: how much longer a transaction with one record takes
- * than a plain `send`, and how many transactions per second write 100 records to three partitions and commit the offsets
- * of a consumer group.
+ * Measures transactions of the client library on three real brokers: how much longer a transaction in one partition
+ * takes than a plain `send`, and how many transactions per second write 100 records to three partitions and commit the
+ * offsets of a consumer group.
+ *
+ * The client library sends a transaction with one batch as a produce request. The program therefore also measures the
+ * method `Transact`: the library uses this method if the transaction has an expected end offset.
  *
  * Run: node --import tsx test/bench/transactions.ts
  */
@@ -17,17 +20,27 @@ const cluster = await OdradekCluster.start(3);
 try {
   const { client } = cluster;
   await cluster.makeTopic('single', { replicas: 3, partitions: 1 });
+  await cluster.makeTopic('expected', { replicas: 3, partitions: 1 });
   const producer = client.producer();
+  let endOffset = 0;
   const calls = {
     send: () => producer.send('single', { value }),
     transaction: () => client.transaction((transaction) => transaction.send('single', { value })),
+    Transact: () =>
+      client.transaction((transaction) => {
+        transaction.send('expected', { value });
+        transaction.expectEnd({ topic: 'expected', partition: 0 }, endOffset);
+        // The record and the marker have one offset each.
+        endOffset += 2;
+      }),
   };
-  const ratios: number[] = [];
-  const latencies = { send: [] as number[], transaction: [] as number[] };
+  const names = ['send', 'transaction', 'Transact'] as const;
+  const ratios = { transaction: [] as number[], Transact: [] as number[] };
+  const latencies = { send: [] as number[], transaction: [] as number[], Transact: [] as number[] };
   // The first round is slower, because it creates connections and compiles the code.
   for (let round = 0; round <= rounds; round += 1) {
-    const medians = { send: 0, transaction: 0 };
-    for (const name of ['send', 'transaction'] as const) {
+    const medians = { send: 0, transaction: 0, Transact: 0 };
+    for (const name of names) {
       const ofRound: number[] = [];
       for (let call = 0; call < callsPerRound; call += 1) {
         const startMs = performance.now();
@@ -37,16 +50,19 @@ try {
       medians[name] = median(ofRound);
       if (round > 0) latencies[name].push(...ofRound);
     }
-    if (round > 0) ratios.push(medians.transaction / medians.send);
+    if (round === 0) continue;
+    ratios.transaction.push(medians.transaction / medians.send);
+    ratios.Transact.push(medians.Transact / medians.send);
   }
-  for (const name of ['send', 'transaction'] as const)
+  for (const name of names)
     console.log(
       `${name}: ${median(latencies[name]).toFixed(2)} ms (median), ${at(latencies[name], 0.99).toFixed(2)} ms (p99)`,
     );
-  console.log(
-    `a transaction with one record takes ${median(ratios).toFixed(2)} times as long as a plain send ` +
-      `(${at(ratios, 0.1).toFixed(2)} to ${at(ratios, 0.9).toFixed(2)})`,
-  );
+  for (const [name, ofName] of Object.entries(ratios))
+    console.log(
+      `${name} with one record takes ${median(ofName).toFixed(2)} times as long as a plain send ` +
+        `(${at(ofName, 0.1).toFixed(2)} to ${at(ofName, 0.9).toFixed(2)})`,
+    );
 
   await cluster.makeTopic('input', { replicas: 3, partitions: 1 });
   await cluster.makeTopic('output', { replicas: 3, partitions: 3 });
