@@ -160,7 +160,7 @@ export class SimulatedCluster {
     };
     const unused = {
       producerIds: { take: unasked, allocateFirst: unasked },
-      groups: { request: unasked, list: unasked },
+      groups: { request: unasked, list: unasked, pendingOffsets: unasked },
       transactions: {
         request: unasked,
         list: unasked,
