@@ -68,6 +68,10 @@ export class KafkaConnections {
     return response;
   }
 
+  close(): void {
+    for (const client of this.#clients.values()) client.close();
+  }
+
   to(endpoint: string): KafkaTestClient {
     const known = this.#clients.get(endpoint);
     if (known !== undefined && known.closedAs === undefined) return known;

@@ -2,6 +2,9 @@
  * A program that processes records exactly once: it reads the committed offset of its group, writes the next numbers to
  * all partitions of the output topic, and commits its new offset, in one transaction. After an error, the program starts
  * again with a new producer epoch. Two instances of the program can run at the same time, and fence each other.
+ *
+ * With version 2 of the protocol, the program sends some requests again later, as a slow network would. Version 1 does
+ * not protect the next transaction against such copies (KIP-890).
  */
 import { producerId } from '../../../src/base/ids.ts';
 import { initProducerIdApi, produceApi } from '../../../src/kafka/messages/data.ts';
@@ -50,6 +53,8 @@ class LostTransaction extends Error {}
 
 const retryMs = 50;
 const attemptsMax = 60;
+const copyChance = 0.1;
+const copyDelayMsMean = 100;
 /** The coordinator is loading, moving or not available, or the previous transaction is still ending. */
 const retriable = new Set([3, 5, 6, 7, 14, 15, 16, 19, 51, 56, 74, 75, 88]);
 const ofCoordinator = new Set([14, 15, 16]);
@@ -101,6 +106,7 @@ export class TransactionalCopier {
     await this.#commitOffset(producer, next);
     const committed = random.chance(0.8);
     const request = { transactionalId: this.#world.name, committed, ...identity };
+    this.#sendCopyLater(producer, 'transaction', (client) => client.call(endTxnApi, 5, request));
     const ended = await this.#call('transaction', endTxnApi, producer.version === 1 ? 3 : 5, request);
     if (producer.version === 2) {
       producer.id = ended.producerId;
@@ -152,7 +158,8 @@ export class TransactionalCopier {
     });
   }
 
-  async #commitOffset({ version, id, epoch }: Producer, next: number): Promise<void> {
+  async #commitOffset(producer: Producer, next: number): Promise<void> {
+    const { version, id, epoch } = producer;
     const { name, partition } = this.#world;
     const identity = { producerId: id, producerEpoch: epoch };
     if (version === 1)
@@ -165,6 +172,7 @@ export class TransactionalCopier {
       topics: [{ name: topic, topicId: noTopicId, partitions }],
     };
     const apiVersion = version === 1 ? 3 : 5;
+    this.#sendCopyLater(producer, 'group', (client) => client.call(txnOffsetCommitApi, apiVersion, request));
     await this.#call('group', txnOffsetCommitApi, apiVersion, request, ({ topics: [ofTopic] }) => {
       return ofTopic?.partitions[0]?.errorCode;
     });
@@ -183,12 +191,9 @@ export class TransactionalCopier {
       if (client?.canSend === true) {
         for (const records of batches) {
           const topicData = [{ name: topic, topicId: noTopicId, partitionData: [{ index: partition, records }] }];
-          client.send(produceApi, produceVersion, {
-            transactionalId: this.#world.name,
-            acks: -1,
-            timeoutMs: 1_000,
-            topicData,
-          });
+          const request = { transactionalId: this.#world.name, acks: -1, timeoutMs: 1_000, topicData };
+          client.send(produceApi, produceVersion, request);
+          this.#sendCopyLater(producer, partition, (other) => other.call(produceApi, produceVersion, request));
         }
         const codes: (number | undefined)[] = [];
         for (const _ of batches) {
@@ -203,6 +208,28 @@ export class TransactionalCopier {
       await delay(this.#ports.clock, retryMs);
     }
     throw new LostTransaction('could not produce');
+  }
+
+  /** Sends the copy of a request on a new connection, to a coordinator or to the leader of a partition. */
+  #sendCopyLater(
+    producer: Producer,
+    receiver: Coordinator | number,
+    send: (client: KafkaTestClient) => Promise<unknown>,
+  ): void {
+    const { random, count } = this.#world;
+    if (producer.version === 1 || !random.chance(copyChance)) return;
+    const { epoch } = producer;
+    const connections = new KafkaConnections(this.#ports);
+    const sendCopy = async (): Promise<void> => {
+      await delay(this.#ports.clock, random.exponential(copyDelayMsMean));
+      const client = await (typeof receiver === 'number'
+        ? connections.toLeader(receiver)
+        : this.#findCoordinator(receiver, connections));
+      const response = client && (await connections.within(client, () => send(client)));
+      if (response !== undefined && producer.epoch > epoch) count('request of an earlier transaction');
+      connections.close();
+    };
+    void sendCopy();
   }
 
   #encode(producer: Producer, baseSequence: number, from: number, to: number): Uint8Array {
@@ -223,7 +250,8 @@ export class TransactionalCopier {
       (response as { readonly errorCode?: number }).errorCode,
   ): Promise<Decoded<Response>> {
     for (let attempts = 0; attempts < attemptsMax; attempts += 1) {
-      const client = this.#coordinators.get(type) ?? (await this.#findCoordinator(type));
+      const client = this.#coordinators.get(type) ?? (await this.#findCoordinator(type, this.#connections));
+      if (client !== undefined) this.#coordinators.set(type, client);
       const response = client && (await this.#connections.within(client, () => client.call(api, version, request)));
       const code = response === undefined ? 16 : (errorOf(response) ?? 0);
       if (response !== undefined && code === 0) return response;
@@ -235,13 +263,10 @@ export class TransactionalCopier {
     throw new LostTransaction(`no response to ${api.name}`);
   }
 
-  async #findCoordinator(type: Coordinator): Promise<KafkaTestClient | undefined> {
-    const client = this.#connections.any();
+  async #findCoordinator(type: Coordinator, connections: KafkaConnections): Promise<KafkaTestClient | undefined> {
+    const client = connections.any();
     const request = { key: this.#world.name, keyType: type === 'group' ? 0 : 1, coordinatorKeys: [] };
-    const found = await this.#connections.within(client, () => client.call(findCoordinatorApi, 2, request));
-    if (found?.errorCode !== 0) return undefined;
-    const coordinator = this.#connections.to(`${found.host}:${found.port}`);
-    this.#coordinators.set(type, coordinator);
-    return coordinator;
+    const found = await connections.within(client, () => client.call(findCoordinatorApi, 2, request));
+    return found?.errorCode === 0 ? connections.to(`${found.host}:${found.port}`) : undefined;
   }
 }

@@ -48,6 +48,7 @@ export const transactionsScenario: Scenario = {
     ...['copied with the library', 'failed with the library', 'new epoch after a transaction'].map(counterOf),
     ...['numbers deleted by compaction', 'records deleted by retention'].map(counterOf),
     ...electedRoles.map((role) => counterOf(`unclean election of a ${role}`)),
+    counterOf('request of an earlier transaction'),
     'said: compacted a log',
   ],
   mustReachWithinSeeds: 50,
