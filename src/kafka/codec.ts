@@ -297,7 +297,7 @@ function bytesCodec(isFlexible: boolean, isNullable: boolean): Codec {
 }
 
 function arrayCodec(type: ScalarType | Fields, context: FieldContext, isNullable: boolean): Codec {
-  const element = typeof type === 'object' ? structCodec(type, context) : typeCodec(type, context, false);
+  const element = typeof type === 'object' ? elementCodec(type, context) : typeCodec(type, context, false);
   return {
     bytesMin: context.isFlexible ? 1 : 4,
     read: (reader) => {
@@ -312,6 +312,27 @@ function arrayCodec(type: ScalarType | Fields, context: FieldContext, isNullable
       const elements = value as readonly unknown[] | null;
       writeLength(writer, elements?.length ?? -1, context.isFlexible);
       for (const one of elements ?? []) element.write(writer, one);
+    },
+  };
+}
+
+/** A struct in an array. If the struct contains arrays, the decoder treats its texts as the names of these arrays. */
+function elementCodec(fields: Fields, context: FieldContext): Codec {
+  const struct = structCodec(fields, context);
+  const textFields = Object.keys(fields).filter((name) => fields[name]?.type === 'string');
+  const names = textFields.map((name) => ({ name, path: `${context.path}.${name}` }));
+  return {
+    ...struct,
+    read: (reader) => {
+      const countBefore = reader.elementCount;
+      const value = struct.read(reader) as Struct;
+      const elementCount = reader.elementCount - countBefore;
+      if (elementCount === 0) return value;
+      for (const { name, path } of names) {
+        reader.field = path;
+        reader.checkName((value[name] as string | null) ?? '', elementCount);
+      }
+      return value;
     },
   };
 }

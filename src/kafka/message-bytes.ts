@@ -20,6 +20,19 @@ export class MalformedMessage extends Error {
 const elementsMax = 250_000;
 /** Maximum length of a text in the Kafka protocol. */
 const textBytesMax = 2 ** 15 - 1;
+/**
+ * V8 calculates the hash of a text with more than 16,383 characters only from its length, so a Map with many such keys
+ * needs quadratic time. The limit is lower, because a handler can add a prefix to a key.
+ */
+const longTextLength = 16_000;
+const longTextsMax = 100;
+/** Maximum length of a valid name that has a list in a request, such as a topic with its partitions. */
+const nameLengthMax = 255;
+/**
+ * Maximum number of array elements that belong to longer names. A handler can copy or check a name once for each
+ * element, so a small request could otherwise need gigabytes.
+ */
+const elementsOfLongNamesMax = 100;
 /** The reader decodes texts up to this length without a TextDecoder, because this is faster. */
 const shortTextBytes = 32;
 
@@ -33,6 +46,8 @@ export class MessageReader {
   readonly #bytes: Uint8Array;
   #at = 0;
   #elementCount = 0;
+  #longTextCount = 0;
+  #elementsOfLongNames = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
@@ -111,8 +126,16 @@ export class MessageReader {
     const start = this.skip(byteCount);
     const short = byteCount <= shortTextBytes ? this.#asciiText(start, start + byteCount) : undefined;
     if (short !== undefined) return short;
+    const text = this.#utf8Text(start, start + byteCount);
+    if (text.length > longTextLength) this.#longTextCount += 1;
+    if (this.#longTextCount > longTextsMax)
+      this.fail(`the message has more than ${longTextsMax} texts that are longer than ${longTextLength} characters`);
+    return text;
+  }
+
+  #utf8Text(start: number, end: number): string {
     try {
-      return textDecoder.decode(this.#bytes.subarray(start, start + byteCount));
+      return textDecoder.decode(this.#bytes.subarray(start, end));
     } catch {
       return this.fail('is not valid UTF-8');
     }
@@ -152,6 +175,18 @@ export class MessageReader {
       this.fail(`has ${count} elements, but the message has only ${remainingBytes} more bytes`);
     this.#elementCount += count;
     if (this.#elementCount > elementsMax) this.fail(`the message has more than ${elementsMax} array elements`);
+  }
+
+  /** Number of elements in all arrays that the reader has begun to read. */
+  get elementCount(): number {
+    return this.#elementCount;
+  }
+
+  /** Checks a name to which `elementCount` array elements belong, such as the name of a topic with its partitions. */
+  checkName({ length }: string, elementCount: number): void {
+    if (length > nameLengthMax) this.#elementsOfLongNames += elementCount;
+    if (this.#elementsOfLongNames > elementsOfLongNamesMax)
+      this.fail(`is a name of ${length} characters, but the maximum is ${nameLengthMax} characters`);
   }
 }
 

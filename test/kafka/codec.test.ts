@@ -13,6 +13,7 @@ import {
 } from '../../src/kafka/codec.ts';
 import { metadataApi } from '../../src/kafka/messages/metadata.ts';
 import { deleteRecordsApi } from '../../src/kafka/messages/topics.ts';
+import { addPartitionsToTxnApi } from '../../src/kafka/messages/transactions.ts';
 import type { Api, RequestOf } from '../../src/kafka/schema.ts';
 import * as fc from '../properties.ts';
 import { apis, frameOf, valuesOf, vectors } from './vectors.ts';
@@ -139,6 +140,42 @@ describe('a malformed message', () => {
     manyTopics.writeInt32BE(400_000, 14);
     expect(decodeRequest(metadataApi, manyTopics)).toMatchObject({
       problem: { message: 'Metadata request: topics: the message has more than 250000 array elements' },
+    });
+  });
+
+  it('is rejected if it has many partitions of topics with names that are too long', () => {
+    const decodeTopics = (nameLength: number, partitionCounts: readonly number[]) => {
+      const v3AndBelowTopics = partitionCounts.map((length) => {
+        return { name: 'a'.repeat(nameLength), partitions: Array.from({ length }, (_, at) => at) };
+      });
+      const producer = { v3AndBelowTransactionalId: 't', v3AndBelowProducerId: 1, v3AndBelowProducerEpoch: 0 };
+      const header = { version: 1, correlationId: 7, clientId: 'test' };
+      const parts = encodeRequest(addPartitionsToTxnApi, header, { ...producer, v3AndBelowTopics });
+      return decodeRequest(addPartitionsToTxnApi, Buffer.concat(parts));
+    };
+    expect(decodeTopics(255, [10_000]).ok).toBe(true);
+    expect(decodeTopics(32_000, [50, 50]).ok).toBe(true);
+    expect(decodeTopics(256, [50, 51])).toMatchObject({
+      problem: {
+        message:
+          'AddPartitionsToTxn request: v3AndBelowTopics.name: is a name of 256 characters, but the maximum is 255 characters',
+      },
+    });
+  });
+
+  it('is rejected if it has many very long texts', () => {
+    const decodeNames = (nameLength: number, length: number) => {
+      const topics = Array.from({ length }, () => ({ ...someTopic, name: 'a'.repeat(nameLength) }));
+      const header = { version: 1, correlationId: 7, clientId: 'test' };
+      return decodeRequest(metadataApi, Buffer.concat(encodeRequest(metadataApi, header, { topics, ...flags })));
+    };
+    expect(decodeNames(16_000, 101).ok).toBe(true);
+    expect(decodeNames(16_001, 100).ok).toBe(true);
+    expect(decodeNames(16_001, 101)).toMatchObject({
+      problem: {
+        message:
+          'Metadata request: topics.name: the message has more than 100 texts that are longer than 16000 characters',
+      },
     });
   });
 
