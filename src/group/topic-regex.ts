@@ -29,7 +29,7 @@ interface Position {
   readonly next: Map<string, Position>;
 }
 
-/** Maximum number of states in an automaton. A repetition such as `(a{99}){99}` needs many states. */
+/** Maximum number of states and empty parts in an automaton. A repetition such as `(a{99}){99}` needs many states. */
 const sizeMax = 10_000;
 const nestingMax = 100;
 /** Maximum number in a repetition such as `a{99}`. RE2 has the same limit. */
@@ -111,7 +111,13 @@ class Parser {
     const parts: Part[] = [];
     while (this.#at < this.#source.length && !'|)'.includes(this.#source.charAt(this.#at)))
       parts.push(this.#repeated(this.#element()));
-    return (next) => parts.reduceRight((following, part) => part(following), next);
+    return (next) =>
+      parts.reduceRight((following, part) => {
+        const first = part(following);
+        // An empty part such as `()` or `a{0}` creates no state, but needs time in each repetition.
+        if (first === following) this.#nextId();
+        return first;
+      }, next);
   }
 
   #branch(targets: State[]): State & { readonly type: 'branch' } {

@@ -58,6 +58,15 @@ test.each([
   expect(TopicRegex.parse(source)).toEqual({ ok: false, problem });
 });
 
+test.each(['()', '(?i)', 'a{0}', '\\Q\\E'])(
+  'the empty part %s counts for the size limit in each repetition',
+  (part) => {
+    expect(matches(`(a${part}){100}`, 'a'.repeat(100))).toBe(true);
+    const problem = 'contains too many repetitions';
+    expect(TopicRegex.parse(`(${part.repeat(1_000)}){1000}`)).toEqual({ ok: false, problem });
+  },
+);
+
 test('a hostile regular expression ends quickly', () => {
   const names = Array.from({ length: 200 }, (_, at) => at.toString(2).padStart(20, '0').repeat(12));
   const parsed = TopicRegex.parse('(0|1)*1(0|1){80}((0*)*)*x');
