@@ -117,6 +117,8 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   #isEnding = false;
   #isNodeStopping = false;
   #isClosed = false;
+  /** True if a request that is not concurrent has started in this turn of the event loop. */
+  #isTurnUsed = false;
 
   constructor(node: ConnectionContext, incoming: IncomingStream, stream: AcceptedStream) {
     this.#node = node;
@@ -243,10 +245,25 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
       const [first] = this.#started;
       if (first !== undefined && !(first.served.isConcurrent && next.served.isConcurrent)) return;
+      if (!next.served.isConcurrent && !this.#takeTurn()) return;
       this.#waiting.shift();
       this.#started.add(next);
       this.#start(next);
     }
+  }
+
+  /**
+   * Returns true once in each turn of the event loop. Many handlers respond without I/O, so the pipelined requests of
+   * one client would otherwise block all other clients.
+   */
+  #takeTurn(): boolean {
+    if (this.#isTurnUsed) return false;
+    this.#isTurnUsed = true;
+    this.#node.clock.callSoon(() => {
+      this.#isTurnUsed = false;
+      if (!this.#isClosed) this.#startNext();
+    });
+    return true;
   }
 
   #start(request: OpenRequest): void {
