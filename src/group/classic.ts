@@ -4,6 +4,7 @@
  * them after a change of the coordinator.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
+import { groupBy } from '../base/group-by.ts';
 import { groupEpoch, type GroupEpoch, type GroupId, type MemberId } from '../base/ids.ts';
 import { ok, refused, type Result } from '../base/result.ts';
 import {
@@ -499,10 +500,10 @@ function commonProtocols(members: Iterable<ClassicMember>): readonly string[] {
   for (const { protocols } of all)
     for (const name of new Set(protocols.map((protocol) => protocol.name)))
       supported.set(name, (supported.get(name) ?? 0) + 1);
-  const common = [...supported].filter(([, count]) => count === all.length).map(([name]) => name);
-  const votes = all.map(({ protocols }) => protocols.find(({ name }) => common.includes(name))?.name);
-  const votesFor = (name: string): number => votes.filter((vote) => vote === name).length;
-  return common.sort((left, right) => votesFor(right) - votesFor(left));
+  const isCommon = (name: string): boolean => supported.get(name) === all.length;
+  const voters = groupBy(all, ({ protocols }) => protocols.find(({ name }) => isCommon(name))?.name);
+  const votesFor = (name: string): number => voters.get(name)?.length ?? 0;
+  return [...supported.keys()].filter(isCommon).sort((left, right) => votesFor(right) - votesFor(left));
 }
 
 /**

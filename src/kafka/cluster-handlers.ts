@@ -25,6 +25,7 @@ import {
   describeProducersApi,
   describeQuorumApi,
 } from './messages/cluster.ts';
+import { partitionsByTopic } from './partitions.ts';
 import { readBatch } from './record-search.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
@@ -47,12 +48,13 @@ async function describeLogDirs(
   const host = findHost(call, 'describe');
   if (!host.ok) return { errorCode: adminErrorCode(host.problem), results: [] };
   const disk = call.vitals?.disk;
-  const asked = topics === null ? undefined : new Map(topics.map(({ topic, partitions }) => [topic, partitions]));
+  const asked =
+    topics === null ? undefined : new Map(topics.map(({ topic, partitions }) => [topic, new Set(partitions)]));
   const results = localLogDirs(host.value, host.value.image, '').map(({ directoryId: logDir, logs, freeBytes }) => {
     const byTopic = new Map<string, { partitionIndex: number; partitionSize: number }[]>();
     for (const { topic: name, partition, sizeBytes } of logs) {
       const topic = nameInKafka(name);
-      if (asked !== undefined && asked.get(topic)?.includes(partition) !== true) continue;
+      if (asked !== undefined && asked.get(topic)?.has(partition) !== true) continue;
       const rows = byTopic.get(topic) ?? [];
       byTopic.set(topic, rows);
       rows.push({ partitionIndex: partition, partitionSize: sizeBytes });
@@ -123,12 +125,7 @@ async function describeProducers(
 ): Promise<ResponseOf<typeof describeProducersApi>> {
   // If a request contains a partition several times, the response describes the partition only once, because a
   // partition can have 10,000 producers.
-  const asked = new Map<string, Set<number>>();
-  for (const { name, partitionIndexes } of topics) {
-    const ofTopic = asked.get(name) ?? new Set<number>();
-    asked.set(name, ofTopic);
-    for (const partitionIndex of partitionIndexes) ofTopic.add(partitionIndex);
-  }
+  const asked = partitionsByTopic(topics);
   const described = [];
   for (const [name, partitionIndexes] of asked) {
     const partitions: ProducerRow[] = [];
@@ -246,12 +243,15 @@ async function handleDescribeQuorum(
     currentVoters: [],
     observers: [],
   };
+  const asked = topics.map(({ topicName: name, partitions }) => {
+    return { name, partitionIndexes: partitions.map(({ partitionIndex }) => partitionIndex) };
+  });
   return {
     errorCode: kafkaErrors.none,
     errorMessage: null,
-    topics: topics.map(({ topicName, partitions }) => ({
+    topics: Array.from(partitionsByTopic(asked), ([topicName, partitions]) => ({
       topicName,
-      partitions: partitions.map(({ partitionIndex }) => ({
+      partitions: Array.from(partitions, (partitionIndex) => ({
         partitionIndex,
         ...(topicName === metadataTopic && partitionIndex === 0 ? known : unknown),
       })),

@@ -35,6 +35,7 @@ import {
   incrementalAlterConfigsApi,
   listConfigResourcesApi,
 } from './messages/cluster.ts';
+import { atMostTwice } from './partitions.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
 const topicResource = 2;
@@ -285,7 +286,8 @@ function parseResource({ resourceType, resourceName }: AskedResource): Result<Na
   if (resourceType !== brokerResource) return refused(noConfigs(resourceType));
   if (resourceName === '') return ok(cluster);
   const brokerId = parseBrokerId(Number(resourceName));
-  return brokerId.ok
+  // With other notations of the number, such as `01`, a request could contain the same broker many times.
+  return brokerId.ok && String(brokerId.value) === resourceName
     ? ok({ scope: 'broker', brokerId: brokerId.value } as const)
     : refused({ error: 'invalid-request', message: `${JSON.stringify(resourceName)} is not a broker id` });
 }
@@ -312,13 +314,18 @@ function noConfigs(resourceType: number): ApiProblem {
   };
 }
 
+function keyOf({ resourceType, resourceName }: AskedResource): string {
+  return `${resourceType} ${resourceName}`;
+}
+
+/** Describes each resource at most twice, because the configs of a resource are much larger than its name. */
 async function describeConfigs(
   call: KafkaCall,
   { resources, includeSynonyms, includeDocumentation }: RequestOf<typeof describeConfigsApi>,
 ): Promise<ResponseOf<typeof describeConfigsApi>> {
   const image = await call.metadata.read(call.context, 'local');
   return {
-    results: resources.map(({ resourceType, resourceName, configurationKeys }) => {
+    results: atMostTwice(resources, keyOf).map(({ resourceType, resourceName, configurationKeys }) => {
       const rows = image.ok ? findRows(call, image.value, { resourceType, resourceName }) : image;
       // An empty list selects all configs, as in Kafka.
       const keys = new Set(configurationKeys);
@@ -380,8 +387,7 @@ export function readChanges(
         error: 'invalid-request',
         message: `requests cannot change ${askedName}: the broker reads this config only when it starts`,
       });
-    if (changes.has(name))
-      return refused({ error: 'invalid-request', message: `the request contains the config ${name} twice` });
+    if (changes.has(name)) return refused(configOccursTwice(name));
     const definition = findConfigDefinition(name);
     const fixed = fixedConfigs.get(name);
     if (fixed !== undefined && value !== undefined && value !== fixed)
@@ -406,6 +412,10 @@ export function readChanges(
 function configNameFromKafka(name: string, scope: ConfigScope): string {
   if (scope === 'topic' || kafkaConfigs.has(name)) return name;
   return scope === 'group' ? `${groupPrefix}${name}` : (namesAtBroker.get(name) ?? name);
+}
+
+function configOccursTwice(name: string): ApiProblem {
+  return { error: 'invalid-request', message: `the request contains the config ${name} twice` };
 }
 
 function invalidConfig(message: string): ApiProblem {
@@ -448,13 +458,13 @@ function findInvalidResources(resources: readonly ChangedResource[]): ReadonlyMa
   const problems = new Map<ChangedResource, string>();
   const known = new Map<string, ChangedResource>();
   for (const resource of resources) {
-    const { resourceType, resourceName, configs } = resource;
+    const { resourceName, configs } = resource;
     const empty = configs.find(({ value, configOperation }) => value === null && configOperation !== deleteOperation);
     if (empty !== undefined) problems.set(resource, `the config ${empty.name} has no value`);
-    const earlier = known.get(`${resourceType} ${resourceName}`);
+    const earlier = known.get(keyOf(resource));
     if (earlier !== undefined)
       for (const one of [earlier, resource]) problems.set(one, `the request contains ${resourceName} several times`);
-    known.set(`${resourceType} ${resourceName}`, resource);
+    known.set(keyOf(resource), resource);
   }
   return problems;
 }
@@ -518,13 +528,15 @@ function incrementalAlterConfigs(
   request: RequestOf<typeof incrementalAlterConfigsApi>,
 ): Promise<ResponseOf<typeof incrementalAlterConfigsApi>> {
   return alterResources(call, request, (image, found, { configs }) => {
-    const asked: { name: string; value: string | null | undefined }[] = [];
+    const asked = new Map<string, { name: string; value: string | null | undefined }>();
     for (const change of configs) {
+      // `readChanges` also finds repeated configs, but `valueAfter` can read all configs for each repetition.
+      if (asked.has(change.name)) return refused(configOccursTwice(change.name));
       const value = valueAfter(image, found, change);
       if (!value.ok) return value;
-      asked.push({ name: change.name, value: value.value });
+      asked.set(change.name, { name: change.name, value: value.value });
     }
-    return readChanges(asked, found.scope);
+    return readChanges([...asked.values()], found.scope);
   });
 }
 
@@ -547,7 +559,8 @@ async function listConfigResources(
     ...[...brokers.keys()].map((brokerId) => ({ resourceName: String(brokerId), resourceType: brokerResource })),
     ...groups.map((groupId) => ({ resourceName: groupId, resourceType: groupResource })),
   ];
-  const isAsked = (type: number): boolean => resourceTypes.length === 0 || resourceTypes.includes(type);
+  const askedTypes = new Set(resourceTypes);
+  const isAsked = (type: number): boolean => askedTypes.size === 0 || askedTypes.has(type);
   return {
     errorCode: kafkaErrors.none,
     configResources: version === 0 ? [] : resources.filter(({ resourceType }) => isAsked(resourceType)),

@@ -15,7 +15,14 @@ import type { PartitionError, ProduceResult } from '../wire/api/log-values.ts';
 import { fetchErrorCode, kafkaErrorCode, kafkaErrors, messageForKafka } from './errors.ts';
 import { handle, type KafkaCall, type ServedApi, type WithoutResponse } from './handler.ts';
 import { fetchApi, initProducerIdApi, listOffsetsApi, offsetForLeaderEpochApi, produceApi } from './messages/data.ts';
-import { lastOfEach, LeaderHints, partitionErrorCode, servePartitions, type Outcome } from './partitions.ts';
+import {
+  lastOfEach,
+  LeaderHints,
+  mergeTopics,
+  partitionErrorCode,
+  servePartitions,
+  type Outcome,
+} from './partitions.ts';
 import { findRecordByTime } from './record-search.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 import { initTransactionalProducer } from './transaction-handlers.ts';
@@ -271,8 +278,9 @@ function offsetSpecOf(timestamp: number): OffsetSpec {
 
 async function handleListOffsets(
   call: KafkaCall,
-  { topics: asked, isolationLevel }: RequestOf<typeof listOffsetsApi>,
+  { topics: entries, isolationLevel }: RequestOf<typeof listOffsetsApi>,
 ): Promise<ResponseOf<typeof listOffsetsApi>> {
+  const asked = mergeTopics(entries, 'partitions');
   const topics = asked.map((topic) => {
     return { ...topic, partitions: lastOfEach(topic.partitions, ({ partitionIndex }) => partitionIndex) };
   });

@@ -31,8 +31,8 @@ export const groupAdminApis: readonly ServedApi[] = [
   handle(listGroupsApi, async (call, { statesFilter, typesFilter }) => {
     const listed = await listGroups(call);
     if (!listed.ok) return { errorCode: listed.problem.code, groups: [] };
-    const isSelected = (filter: readonly string[], value: string): boolean =>
-      filter.length === 0 || filter.some((wanted) => wanted.toLowerCase() === value.toLowerCase());
+    const isWantedState = selectorOf(statesFilter);
+    const isWantedType = selectorOf(typesFilter);
     const groups = listed.value.map(({ groupId, state, protocolType, hasHadMembers }) => {
       const isClassic = protocolType !== undefined || !hasHadMembers;
       return {
@@ -44,9 +44,7 @@ export const groupAdminApis: readonly ServedApi[] = [
     });
     return {
       errorCode: kafkaErrors.none,
-      groups: groups.filter(
-        ({ groupState, groupType }) => isSelected(statesFilter, groupState) && isSelected(typesFilter, groupType),
-      ),
+      groups: groups.filter(({ groupState, groupType }) => isWantedState(groupState) && isWantedType(groupType)),
     };
   }),
   handle(describeGroupsApi, async (call, { groups, includeAuthorizedOperations }) => {
@@ -66,6 +64,12 @@ export const groupAdminApis: readonly ServedApi[] = [
     ),
   })),
 ];
+
+/** Returns a test for the values in a filter of ListGroups. The test ignores case. An empty filter selects all values. */
+function selectorOf(filter: readonly string[]): (value: string) => boolean {
+  const wanted = new Set(filter.map((value) => value.toLowerCase()));
+  return (value) => wanted.size === 0 || wanted.has(value.toLowerCase());
+}
 
 /** Kafka clients expect an empty protocol type if a group has only committed offsets and no members. */
 function defaultProtocolType(isMemberGroup: boolean): string {

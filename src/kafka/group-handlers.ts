@@ -200,6 +200,9 @@ async function leaveGroup(
 ): Promise<ResponseOf<typeof leaveGroupApi>> {
   const hasList = call.version >= memberListFrom;
   const leaving = hasList ? request.members : [{ memberId: request.memberId, groupInstanceId: null }];
+  // The coordinator compares each instance id of the request with each member of the group.
+  if (leaving.length > groupLimits.membersPerGroupMax)
+    return { errorCode: errorCodes['invalid-request'].code, members: [] };
   const left = await callGroup(call, request.groupId, 'classic-left', (groupId) => ({
     type: 'leave-classic',
     groupId,

@@ -19,6 +19,7 @@ import { callGroup, classicMemberOf, findBroker, groupErrors, memberIdOf, type G
 import { handle, type KafkaCall, type ServedApi } from './handler.ts';
 import { offsetCommitApi, offsetDeleteApi, offsetFetchApi } from './messages/groups.ts';
 import { txnOffsetCommitApi } from './messages/transactions.ts';
+import { atMostTwice, mergeTopics } from './partitions.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 import { findAccessProblem } from './transaction-handlers.ts';
 
@@ -226,7 +227,7 @@ async function fetchOffsets(
   }
   const image = visibleTo(call.context.identity, broker.value.image);
   const { offsets, unstable } = fetched.value;
-  const rows = (topics ?? allTopics(image, offsets)).map((topic) => {
+  const rows = mergeTopics(topics ?? allTopics(image, offsets), 'partitionIndexes').map((topic) => {
     const topicId = findTopic(call, image, topic);
     // In versions without topic ids, the response for a deleted topic is the same as for a topic without committed
     // offsets.
@@ -256,7 +257,10 @@ function allTopics(image: MetadataImage, offsets: Group['offsets']): NonNullable
   }).filter(({ name }) => name !== '');
 }
 
-/** Returns the offsets of a topic. A partition without a committed offset has the offset -1. */
+/**
+ * Returns the offsets of a topic. A partition without a committed offset has the offset -1. The result contains each
+ * partition at most twice, because the metadata text of an offset can have several kilobytes.
+ */
 function fetchedTopic(
   { partitionIndexes, ...topic }: NonNullable<FetchRequest['topics']>[number],
   offsets: ReadonlyMap<number, CommittedOffset> | undefined,
@@ -265,7 +269,7 @@ function fetchedTopic(
   return {
     name: topic.name,
     topicId: topic.topicId ?? noTopicId,
-    partitions: partitionIndexes.map((partitionIndex) => {
+    partitions: atMostTwice(partitionIndexes, (index) => index).map((partitionIndex) => {
       const { offset = -1, leaderEpoch = -1, note = '' } = offsets?.get(partitionIndex) ?? {};
       const negative = offset === 0 ? negativeOffsetNote.exec(note)?.[1] : undefined;
       return {
@@ -291,7 +295,7 @@ async function deleteOffsets(
   if (!broker.ok) return { errorCode: broker.problem.code, topics: [] };
   const image = visibleTo(call.context.identity, broker.value.image);
   const topics = [];
-  for (const { name, partitions } of request.topics) {
+  for (const { name, partitions } of mergeTopics(request.topics, 'partitions')) {
     const topicId = findTopic(call, image, { name });
     const exists = (partition: number): boolean =>
       topicId.ok && partitionExists(image, { topicId: topicId.value, partition });

@@ -4,6 +4,7 @@
 import type { LocalBroker } from '../api/log/requests.ts';
 import { missingTopic } from '../api/metadata/client.ts';
 import { canDescribeTopic } from '../api/server/access.ts';
+import { groupBy } from '../base/group-by.ts';
 import type { BrokerId, TopicId } from '../base/ids.ts';
 import type { Result } from '../base/result.ts';
 import type { PartitionError, PartitionRef, PartitionResult } from '../wire/api/log-values.ts';
@@ -31,6 +32,43 @@ export function lastOfEach<Element>(
 ): readonly Element[] {
   if (elements.length < 2) return elements;
   return [...new Map(elements.map((element) => [keyOf(element), element])).values()];
+}
+
+/**
+ * Keeps the first two elements with the same key. Kafka responds to each repetition in some requests, so a small request
+ * can cause a huge response.
+ */
+export function atMostTwice<Element>(elements: readonly Element[], keyOf: (element: Element) => unknown): Element[] {
+  const counts = new Map<unknown, number>();
+  return elements.filter((element) => {
+    const key = keyOf(element);
+    const count = (counts.get(key) ?? 0) + 1;
+    counts.set(key, count);
+    return count <= 2;
+  });
+}
+
+/**
+ * Merges the entries of a topic that a request contains several times. `field` is the name of the list of partitions.
+ * The merged list can contain a partition several times.
+ */
+export function mergeTopics<
+  Field extends string,
+  Topic extends Omit<AskedTopic<unknown>, 'partitions'> & Readonly<Record<Field, readonly unknown[]>>,
+>(topics: readonly Topic[], field: Field): readonly Topic[] {
+  const byTopic = groupBy(topics, ({ name, topicId }) => (name === '' ? topicId : name));
+  if (byTopic.size === topics.length) return topics;
+  return Array.from(byTopic.values(), (entries) => {
+    return { ...(entries[0] as Topic), [field]: entries.flatMap((entry) => entry[field]) };
+  });
+}
+
+/** Returns the partition numbers of each topic name, without repetitions. */
+export function partitionsByTopic(
+  topics: readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[],
+): ReadonlyMap<string, ReadonlySet<number>> {
+  const merged = mergeTopics(topics, 'partitionIndexes');
+  return new Map(merged.map(({ name, partitionIndexes }) => [name, new Set(partitionIndexes)]));
 }
 
 export type Outcome<Value> =
@@ -63,10 +101,12 @@ export async function servePartitions<Partition extends object, Item extends Pic
   const items: (Item & PartitionRef)[] = [];
   for (const topic of topics) {
     const topicId = host.ok ? findTopicId(call, host.value, topic) : undefined;
+    let missing: PartitionError | undefined;
     for (const partition of topic.partitions) {
       const item = read(partition);
       if (!host.ok) problems.set(partition, host.problem);
-      else if (topicId === undefined) problems.set(partition, missingTopicProblem(call, host.value, topic));
+      else if (topicId === undefined)
+        problems.set(partition, (missing ??= missingTopicProblem(call, host.value, topic)));
       else if (!item.ok) problems.set(partition, item.problem);
       else {
         known.push(partition);

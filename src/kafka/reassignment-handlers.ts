@@ -15,6 +15,7 @@ import { nameFromKafka, nameInKafka } from './cluster-view.ts';
 import { adminErrorCode, errorFields, kafkaErrors } from './errors.ts';
 import { changeEach, contextWithin, handle, type KafkaCall, type ServedApi } from './handler.ts';
 import { alterPartitionReassignmentsApi, listPartitionReassignmentsApi } from './messages/topics.ts';
+import { partitionsByTopic } from './partitions.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
 /** Names of the fields in Kafka messages, for errors. */
@@ -127,10 +128,10 @@ async function handleListReassignments(
     string,
     ResponseOf<typeof listPartitionReassignmentsApi>['topics'][number]['partitions'][number][]
   >();
+  const wanted = asked === null ? undefined : partitionsByTopic(asked);
   for (const { topic: name, partition, target, adding, removing } of listReassignments(image.value)) {
     const topic = nameInKafka(name);
-    if (asked !== null && !asked.some((each) => each.name === topic && each.partitionIndexes.includes(partition)))
-      continue;
+    if (wanted !== undefined && wanted.get(topic)?.has(partition) !== true) continue;
     const row = {
       partitionIndex: partition,
       // Kafka's tools expect the new replicas first.

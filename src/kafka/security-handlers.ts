@@ -8,6 +8,7 @@ import { unknownUser, usersWithPassword } from '../api/security/service.ts';
 import { updatePaths } from '../api/metadata/topic-service.ts';
 import { checkAccess, clusterAccess } from '../api/server/access.ts';
 import type { ApiProblem } from '../api/server/problems.ts';
+import { groupBy } from '../base/group-by.ts';
 import { ok, refused, type Result } from '../base/result.ts';
 import {
   credentialKey,
@@ -19,6 +20,7 @@ import {
 } from '../metadata/access.ts';
 import type { MetadataCommand } from '../metadata/commands.ts';
 import type { MetadataImage } from '../metadata/image.ts';
+import { metadataLimits } from '../metadata/limits.ts';
 import { aclOperations, aclPermissions, aclResources } from '../wire/internal/access.ts';
 import { nameFromKafka, nameInKafka, selectsOnlyKafkaName } from './cluster-view.ts';
 import { adminErrorCode, errorFields, kafkaErrors, messageForKafka } from './errors.ts';
@@ -34,6 +36,7 @@ import {
   saslAuthenticateApi,
   saslHandshakeApi,
 } from './messages/security.ts';
+import { lastOfEach } from './partitions.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
 const securityErrors = {
@@ -102,8 +105,7 @@ function invalid(message: string): ApiProblem {
   return { error: 'invalid-request', message };
 }
 
-function selects(filter: AclFilter, acl: Acl): boolean {
-  const row = rowOf(acl);
+function selects(filter: AclFilter, row: AclRow): boolean {
   const { resourceNameFilter: name, patternTypeFilter: type } = filter;
   const matchesName =
     type === matchingPattern
@@ -140,8 +142,8 @@ async function describeAcls(
   const image = await readSecurity(call);
   const resources = new Map<string, { row: AclRow; acls: AclRow[] }>();
   for (const acl of image.ok ? image.value.acls.values() : []) {
-    if (!selects(filter, acl)) continue;
     const row = rowOf(acl);
+    if (!selects(filter, row)) continue;
     const key = `${row.resourceType} ${acl.pattern}`;
     const known = resources.get(key);
     if (known === undefined) resources.set(key, { row, acls: [row] });
@@ -171,16 +173,19 @@ async function createAcls(
   return { results: acls.map((acl) => errorFields(acl.ok ? made : acl)) };
 }
 
+/** Maximum number of filters in DeleteAcls. The broker compares each filter with each ACL. */
+const aclFiltersMax = metadataLimits.aclsPerCommandMax;
+const tooManyFilters = invalid(`the request has more than ${aclFiltersMax} filters`);
+
 async function deleteAcls(
   call: KafkaCall,
   { filters }: RequestOf<typeof deleteAclsApi>,
 ): Promise<ResponseOf<typeof deleteAclsApi>> {
   if (call.context.identity === undefined)
     return { filterResults: filters.map(() => ({ ...noAccessControl, matchingAcls: [] })) };
-  const image = await readSecurity(call);
-  const selected = filters.map((filter) =>
-    image.ok ? [...image.value.acls.values()].filter((acl) => selects(filter, acl)) : [],
-  );
+  const image = filters.length > aclFiltersMax ? refused(tooManyFilters) : await readSecurity(call);
+  const rows = image.ok ? Array.from(image.value.acls.values(), (acl) => ({ acl, row: rowOf(acl) })) : [];
+  const selected = filters.map((filter) => rows.filter(({ row }) => selects(filter, row)).map(({ acl }) => acl));
   const command = {
     type: 'update-acls',
     added: [],
@@ -246,19 +251,20 @@ async function alterUsers(
 ): Promise<ResponseOf<typeof alterUserScramCredentialsApi>> {
   const functions = call.logins?.passwords.functions;
   const image = await readSecurity(call);
-  const names = [...new Set([...deletions, ...upsertions].map(({ name }) => name))];
+  const deletionsByUser = groupBy(deletions, ({ name }) => name);
+  const upsertionsByUser = groupBy(upsertions, ({ name }) => name);
+  const names = [...new Set([...deletionsByUser.keys(), ...upsertionsByUser.keys()])];
   const alter = async (user: string): Promise<Result<unknown, ApiProblem>> => {
     if (!image.ok) return image;
     const removed: Pick<ScramCredential, 'user' | 'mechanism'>[] = [];
     const credentials: ScramCredential[] = [];
-    for (const { mechanism: number } of deletions.filter(({ name }) => name === user)) {
+    for (const { mechanism: number } of deletionsByUser.get(user) ?? []) {
       const mechanism = mechanisms.get(number);
       if (mechanism === undefined) return refused(unsupportedMechanism(number));
       if (!image.value.credentials.has(credentialKey({ user, mechanism }))) return refused(unknownUser(user));
       removed.push({ user, mechanism });
     }
-    for (const { name, mechanism: number, salt, iterations, saltedPassword } of upsertions) {
-      if (name !== user) continue;
+    for (const { mechanism: number, salt, iterations, saltedPassword } of upsertionsByUser.get(user) ?? []) {
       const mechanism = mechanisms.get(number);
       if (mechanism === undefined || functions === undefined) return refused(unsupportedMechanism(number));
       // Without a copy of the salt, the credential would keep the complete frame of the request in memory.
@@ -293,9 +299,10 @@ async function describeQuotas(
 ): Promise<ResponseOf<typeof describeClientQuotasApi>> {
   const image = await readSecurity(call);
   if (!image.ok) return { ...errorFields(image), entries: null };
+  const conditions = lastOfEach(components, ({ entityType }) => entityType);
   const isSelected = ({ user }: Quota): boolean =>
     (components.length > 0 || !strict) &&
-    components.every(({ entityType, matchType, match }) => {
+    conditions.every(({ entityType, matchType, match }) => {
       if (entityType !== quotaEntity) return false;
       return matchType === exactMatch ? user === match : matchType !== defaultMatch || user === everyUser;
     });

@@ -406,14 +406,16 @@ async function electLeaders(
   const results = [];
   for (const { topic, partitions } of asked) {
     const states = findTopicByName(image.value, nameFromKafka(topic))?.partitions ?? [];
-    const needed = partitions.filter((index) => states[index] !== undefined && needsElection(states[index], election));
-    const problems = await elect(call, context, { election, topic, partitions: needed });
+    const needed = new Set(
+      partitions.filter((index) => states[index] !== undefined && needsElection(states[index], election)),
+    );
+    const problems = await elect(call, context, { election, topic, partitions: [...needed] });
     if (!problems.ok) return { errorCode: adminErrorCode(problems.problem), replicaElectionResults: results };
     const partitionResult = partitions.map((partitionId) => {
       const isUnknown = states[partitionId] === undefined;
       const errorMessage = isUnknown ? `the partition ${topic}-${partitionId} does not exist` : null;
       if (isUnknown) return { partitionId, errorCode: kafkaErrorCode('unknown-topic'), errorMessage };
-      if (!needed.includes(partitionId)) return { partitionId, errorCode: electionNotNeeded, errorMessage };
+      if (!needed.has(partitionId)) return { partitionId, errorCode: electionNotNeeded, errorMessage };
       const message = problems.value.get(partitionId) ?? null;
       return {
         partitionId,

@@ -258,30 +258,29 @@ async function addPartitions(
   } = request;
   const broker = findBroker(call);
   const found: TopicIdPartition[] = [];
-  const rejected = new Map<string, number>();
-  for (const { name, partitions } of broker.ok ? topics : []) {
+  const errorsByTopic = (broker.ok ? topics : []).map(({ name, partitions }) => {
     const topic = nameFromKafka(name);
     // A transaction cannot contain an internal topic: the marker at the end of the transaction would damage the log of
     // a coordinator.
     const problem = isInternalTopic(topic)
       ? internalTopicProblem(topic, 'write to another topic')
       : findAccessProblem(call, { operation: 'write', resource: 'topic', name: topic });
-    for (const partition of partitions) {
+    return partitions.map((partition) => {
       const place = findPlace(broker.ok ? broker.value : undefined, name, partition);
-      if (problem === undefined && place !== undefined) found.push(place);
-      else rejected.set(`${name} ${partition}`, kafkaErrorCode(problem?.error ?? 'unknown-topic'));
-    }
-  }
-  const added =
-    rejected.size > 0
-      ? refused(transactionErrors.operationNotAttempted)
-      : await addParticipants(call, { transactionalId, producerId, producerEpoch }, { partitions: found, groups: [] });
+      if (problem !== undefined || place === undefined) return kafkaErrorCode(problem?.error ?? 'unknown-topic');
+      found.push(place);
+      return undefined;
+    });
+  });
+  const added = errorsByTopic.some((errors) => errors.some((error) => error !== undefined))
+    ? refused(transactionErrors.operationNotAttempted)
+    : await addParticipants(call, { transactionalId, producerId, producerEpoch }, { partitions: found, groups: [] });
   return {
-    resultsByTopicV3AndBelow: topics.map(({ name, partitions }) => ({
+    resultsByTopicV3AndBelow: topics.map(({ name, partitions }, topicAt) => ({
       name,
-      resultsByPartition: partitions.map((partitionIndex) => {
+      resultsByPartition: partitions.map((partitionIndex, at) => {
         const code = added.ok ? kafkaErrors.none : added.problem;
-        return { partitionIndex, partitionErrorCode: rejected.get(`${name} ${partitionIndex}`) ?? code };
+        return { partitionIndex, partitionErrorCode: errorsByTopic[topicAt]?.[at] ?? code };
       }),
     })),
   };
@@ -358,6 +357,8 @@ async function listTransactions(
     return { errorCode: groupErrors.invalidRegularExpression, unknownStateFilters, transactionStates: [] };
   const { image, brokerId, transactions } = broker.value;
   const topic = findTopicByName(image, transactionsTopic);
+  const wantedStates = new Set(stateFilters);
+  const wantedProducers = new Set(producerIdFilters);
   const transactionStates = [];
   for (const { key, leader } of topic === undefined ? [] : coordinatorPartitions(topic)) {
     if (leader !== brokerId) continue;
@@ -371,8 +372,8 @@ async function listTransactions(
         durationFilter < 0 || (startedMs !== undefined && call.clock.wallMs() - startedMs > durationFilter);
       const isWanted =
         pattern.value.matches(transactionalId) &&
-        (stateFilters.length === 0 || stateFilters.includes(transactionState)) &&
-        (producerIdFilters.length === 0 || producerIdFilters.includes(producerId));
+        (wantedStates.size === 0 || wantedStates.has(transactionState)) &&
+        (wantedProducers.size === 0 || wantedProducers.has(producerId));
       if (isLong && isWanted) transactionStates.push({ transactionalId, producerId, transactionState });
     }
   }

@@ -17,6 +17,7 @@ import { isInternalTopic, type MetadataImage } from '../../metadata/image.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { BatchHeader } from '../../record/header.ts';
 import { checkKeyedRecords, checkProducedBatch, type ProduceRules } from '../../record/validate.ts';
+import { transactionLimits } from '../../transaction/records.ts';
 import type {
   FetchResult,
   NearReplica,
@@ -348,6 +349,10 @@ function prepareBatch(
   const checked = checkProducedBatch(ownedBatch, rules);
   if (!checked.ok) return batchProblem(checked.problem);
   const { producerId: id, isTransactional } = checked.value;
+  // The broker sends the id to the transaction coordinator once for each batch of the request.
+  const lengthMax = transactionLimits.transactionalIdLengthMax;
+  if (isTransactional && transactionalId.length > lengthMax)
+    return { error: 'invalid-request', message: `the transactional id is longer than ${lengthMax} characters` };
   const allowed = isTransactional ? checkTransactionalId(context, image, transactionalId) : ok(undefined);
   if (!allowed.ok) return allowed.problem;
   // The metadata of this broker may lack the latest producer ids, but an id that is much higher than the ids in the
