@@ -4,7 +4,7 @@ import { encodeRequest } from '../../src/kafka/codec.ts';
 import { acceptKafka } from '../../src/kafka/connection.ts';
 import type { KafkaContext } from '../../src/kafka/handler.ts';
 import { apiVersionsApi } from '../../src/kafka/messages/metadata.ts';
-import type { AcceptedStream, IncomingStream } from '../../src/ports/stream.ts';
+import type { IncomingStream } from '../../src/ports/stream.ts';
 
 const runPromiseCallbacks = () => new Promise((resolve) => setImmediate(resolve));
 
@@ -26,7 +26,7 @@ function connect() {
     close: () => (seen.isClosed = true),
   };
   const accept = acceptKafka(node as unknown as KafkaContext);
-  const connection = accept({ peer: 'client' } as IncomingStream, stream as unknown as AcceptedStream);
+  const connection = accept({ peer: 'client' } as IncomingStream, stream);
   const header = { version: 0, correlationId: 1, clientId: 'test' };
   const software = { clientSoftwareName: 'x', clientSoftwareVersion: '1' };
   const send = () => connection.onMessage(Buffer.concat(encodeRequest(apiVersionsApi, header, software)));
