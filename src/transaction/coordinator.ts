@@ -208,7 +208,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       if (this.#producers.size >= transactionalIdsMax)
         return refused({ type: 'limit-reached', limit: 'transactionalIdsMax', max: transactionalIdsMax });
       if (newProducerId === undefined) return refused({ type: 'needs-producer-id' });
-      return this.#assign(command, { producerId: newProducerId, producerEpoch: 0 }, moment);
+      // The first epoch replaces no epoch. Otherwise, a later request in epoch 0 could look like a retry.
+      return this.#assign({ ...command, current: undefined }, { producerId: newProducerId, producerEpoch: 0 }, moment);
     }
     const { producerId, producerEpoch, phase } = known;
     if (current !== undefined) {

@@ -187,6 +187,15 @@ export const transactionMutants: readonly Mutant[] = [
     breaks: /a producer can continue in a new epoch after each transaction/,
   },
   {
+    id: 'X110',
+    bug: 'the first epoch of a new producer id replaces an epoch of a forgotten id, so a commit looks like a retry',
+    file: 'src/transaction/coordinator.ts',
+    find: 'this.#assign({ ...command, current: undefined }, ',
+    replace: 'this.#assign(command, ',
+    tests: coordinator,
+    breaks: /a producer that the coordinator has forgotten can commit/,
+  },
+  {
     id: 'X75',
     bug: 'compaction deletes the marker of a transaction that still has batches',
     file: 'src/storage/compaction/batch-filter.ts',

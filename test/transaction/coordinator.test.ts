@@ -61,6 +61,16 @@ test('a producer that replaces its own epoch gets the same epoch when it repeats
   expect(stage.init('app', { epoch: 1 })).toMatchObject(refusedAs('producer-fenced'));
 });
 
+test('a producer that the coordinator has forgotten can commit and replace its first epoch under its new id', () => {
+  const [committing, replacing] = [new TestTransactions(), new TestTransactions()];
+  const forgotten = { epoch: 0, producer: firstId + 1 };
+  expect(committing.init('app', forgotten)).toEqual(producerAt(0));
+  committing.add('app', 0, [0]);
+  expect(committing.endAndRenew(0, 'commit')).toMatchObject({ answer: { type: 'ended', producerEpoch: 1 } });
+  replacing.init('app', forgotten);
+  expect(replacing.init('app', { epoch: 0 })).toEqual(producerAt(1));
+});
+
 test('a repeated Transact request continues its transaction, and an earlier request does not run again', () => {
   const stage = new TestTransactions();
   const begun = { type: 'done', answer: { type: 'begun', phase: 'ongoing', producerId: firstId, producerEpoch: 0 } };
