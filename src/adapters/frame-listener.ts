@@ -39,7 +39,7 @@ const sweepMs = 1000;
  * After the listener has closed its half of a connection, the client must close the other half within this time.
  * Otherwise, the listener closes the whole connection.
  */
-const farewellMsMax = 2000;
+const closeGraceMs = 2000;
 const keepaliveMs = 30_000;
 /**
  * Maximum size of a frame, as in Kafka (`socket.request.max.bytes`). A frame can contain batches for many partitions,
@@ -308,7 +308,7 @@ class FrameStream implements AcceptedStream, Closable {
     this.#ownEnd = status;
     this.#inflow.stop();
     // After this call, the socket sends the remaining frames and then closes this half of the connection.
-    this.#socket.end(() => this.#destroyAfter(farewellMsMax));
+    this.#socket.end(() => this.#destroyAfter(closeGraceMs));
     this.#destroyAfter(this.#parts.options.listenerLimits.closeFlushMsMax);
     // If the listener did not read the remaining bytes, the system would reset the connection, and the client could
     // lose responses.

@@ -131,8 +131,8 @@ const concurrentRepairsMax = 2;
  * The broker writes the first checkpoint soon after its start. Without a checkpoint, the next start has to assume that
  * all logs may be incomplete.
  */
-const firstUpkeepMs = 500;
-const upkeepMs = 10_000;
+const firstMaintenanceMs = 500;
+const maintenanceIntervalMs = 10_000;
 
 export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
   readonly #options: ReplicaManagerOptions;
@@ -191,7 +191,7 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
     // create a new log for a replica while the folder with the earlier log of the replica still exists.
     manager.#unsubscribe = quorum.onChange((delta) => manager.#onChange(delta));
     manager.#updateAll(quorum.image);
-    manager.#scheduleUpkeep(firstUpkeepMs);
+    manager.#scheduleMaintenance(firstMaintenanceMs);
     manager.#scrubber.start();
     manager.#compactor.start();
     return manager;
@@ -472,15 +472,15 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
     return highWatermarks;
   }
 
-  #scheduleUpkeep(delayMs: number): void {
+  #scheduleMaintenance(delayMs: number): void {
     if (this.#isOver) return;
     this.#timer = this.#options.clock.callAfterMs(delayMs, () => {
       applyRetention(this.drivers(), this.#options.quorum.image, this.#options.clock.wallMs());
       this.#saveCheckpoint().then(
-        () => this.#scheduleUpkeep(upkeepMs),
+        () => this.#scheduleMaintenance(maintenanceIntervalMs),
         (cause: unknown) => {
           // If the disk is full, the previous checkpoint remains valid. A checkpoint only makes the next start faster.
-          if (isOutOfSpace(cause)) this.#scheduleUpkeep(upkeepMs);
+          if (isOutOfSpace(cause)) this.#scheduleMaintenance(maintenanceIntervalMs);
           else this.#options.onFatal(cause);
         },
       );

@@ -220,7 +220,7 @@ function lineReader(): Pick<Terminal, 'readLine' | 'readLines'> {
         process.stderr.write('\n');
         process.kill(process.pid, 'SIGINT');
       });
-      batches = eachAlone(reader);
+      batches = singleLineBatches(reader);
       showPrompt = (text) => {
         reader.setPrompt(text);
         reader.prompt();
@@ -240,7 +240,7 @@ function lineReader(): Pick<Terminal, 'readLine' | 'readLines'> {
   };
 }
 
-async function* eachAlone(lines: AsyncIterable<string>): AsyncGenerator<readonly string[], void> {
+async function* singleLineBatches(lines: AsyncIterable<string>): AsyncGenerator<readonly string[], void> {
   for await (const line of lines) yield [line];
 }
 

@@ -128,7 +128,7 @@ interface PartitionPlace {
 interface ReplicaToMove {
   readonly place: PartitionPlace;
   /** The broker from which the replica moves away, because this broker has more replicas than the receiving broker. */
-  readonly rich: BrokerLoad;
+  readonly overloaded: BrokerLoad;
 }
 
 /**
@@ -313,30 +313,30 @@ class SchedulingRound {
     if (this.#hasUrgentMoves) return;
     const average = this.#receivers.reduce((sum, { replicas }) => sum + replicas, 0) / this.#receivers.length;
     const wanted = Math.floor(average * shareMin);
-    for (const poor of this.#receivers.toSorted((one, other) => one.replicas - other.replicas)) {
-      if (poor.replicas >= wanted) return;
-      if (this.#hasRoom(poor, 0)) this.#fill(poor, wanted);
+    for (const underloaded of this.#receivers.toSorted((one, other) => one.replicas - other.replicas)) {
+      if (underloaded.replicas >= wanted) return;
+      if (this.#hasRoom(underloaded, 0)) this.#fill(underloaded, wanted);
       else this.isComplete = false;
     }
   }
 
   /**
-   * Moves replicas to the broker `poor` until it has `wanted` replicas. The function first moves an equal share of each
+   * Moves replicas to the broker `underloaded` until it has `wanted` replicas. The function first moves an equal share of each
    * topic, because the partitions of different topics have different sizes and loads.
    */
-  #fill(poor: BrokerLoad, wanted: number): void {
+  #fill(underloaded: BrokerLoad, wanted: number): void {
     for (const additional of [0, 1, Infinity])
       for (const topic of this.#image.topics.values()) {
-        let left = this.#missingShare(topic, poor) + additional;
+        let left = this.#missingShare(topic, underloaded) + additional;
         if (left < 1) continue;
         const leaders = countLeaders(topic);
         for (; left >= 1; left -= 1) {
-          if (poor.replicas >= wanted) return;
-          const found = this.#findReplicaFor(poor, { topic, leaders, wanted });
+          if (underloaded.replicas >= wanted) return;
+          const found = this.#findReplicaFor(underloaded, { topic, leaders, wanted });
           if (found === undefined) break;
           this.isComplete = false;
-          if (!this.#hasRoom(poor, this.#bytesOf(found.place))) return;
-          this.#moveReplica(found, poor, leaders);
+          if (!this.#hasRoom(underloaded, this.#bytesOf(found.place))) return;
+          this.#moveReplica(found, underloaded, leaders);
         }
       }
   }
@@ -356,56 +356,59 @@ class SchedulingRound {
     return all / this.#receivers.length - own;
   }
 
-  /** Finds a partition with a replica that can move to `poor` from a broker with more replicas. */
+  /** Finds a partition with a replica that can move to `underloaded` from a broker with more replicas. */
   #findReplicaFor(
-    poor: BrokerLoad,
+    underloaded: BrokerLoad,
     { topic, leaders, wanted }: { readonly topic: TopicImage; readonly leaders: LeaderCounts; readonly wanted: number },
   ): ReplicaToMove | undefined {
-    for (const rich of this.#receivers.toSorted((one, other) => other.replicas - one.replicas)) {
-      if (rich.replicas - poor.replicas < 2) return undefined;
-      const difference = (leaders.get(rich.brokerId) ?? 0) - (leaders.get(poor.brokerId) ?? 0);
-      const movesLeader = difference > 1 || (difference === 1 && rich.leaders - poor.leaders > 1);
+    for (const overloaded of this.#receivers.toSorted((one, other) => other.replicas - one.replicas)) {
+      if (overloaded.replicas - underloaded.replicas < 2) return undefined;
+      const difference = (leaders.get(overloaded.brokerId) ?? 0) - (leaders.get(underloaded.brokerId) ?? 0);
+      const movesLeader = difference > 1 || (difference === 1 && overloaded.leaders - underloaded.leaders > 1);
       let best: { readonly rank: number; readonly place: PartitionPlace } | undefined;
-      for (const place of placesOf(topic, (partition) => this.#canReplace(partition, rich, poor))) {
+      for (const place of placesOf(topic, (partition) => this.#canReplace(partition, overloaded, underloaded))) {
         const { replicas } = place.partition;
-        const isLeader = replicas[0]?.brokerId === rich.brokerId;
+        const isLeader = replicas[0]?.brokerId === overloaded.brokerId;
         // The function prefers partitions that have no replica on a new broker. A new broker could be the leader that
-        // must send its log to `poor`, but is still busy with the replicas that it receives.
+        // must send its log to `underloaded`, but is still busy with the replicas that it receives.
         const isOnNewBroker = replicas.some(({ brokerId }) => this.#loadOf(brokerId).replicas < wanted);
         const rank = (isLeader === movesLeader ? 2 : 0) + (isOnNewBroker ? 0 : 1);
         if (best === undefined || rank > best.rank) best = { rank, place };
         if (rank === 3) break;
       }
-      if (best !== undefined) return { rich, place: best.place };
+      if (best !== undefined) return { overloaded, place: best.place };
     }
     return undefined;
   }
 
   /**
-   * Returns true if a replica can move from `rich` to `poor` without reducing the number of racks that the partition
+   * Returns true if a replica can move from `overloaded` to `underloaded` without reducing the number of racks that the partition
    * uses.
    */
-  #canReplace(partition: PartitionImage, rich: BrokerLoad, poor: BrokerLoad): boolean {
+  #canReplace(partition: PartitionImage, overloaded: BrokerLoad, underloaded: BrokerLoad): boolean {
     const { replicas } = partition;
-    if (!replicas.some(({ brokerId }) => brokerId === rich.brokerId)) return false;
+    if (!replicas.some(({ brokerId }) => brokerId === overloaded.brokerId)) return false;
     if (!this.#isHealthy(partition) || this.#leaderIsBusy(partition)) return false;
     return replicas.every(({ brokerId }) => {
       const load = this.#loadOf(brokerId);
-      return load === rich || (load !== poor && (poor.rack === undefined || load.rack !== poor.rack));
+      return (
+        load === overloaded ||
+        (load !== underloaded && (underloaded.rack === undefined || load.rack !== underloaded.rack))
+      );
     });
   }
 
-  #moveReplica({ rich, place }: ReplicaToMove, poor: BrokerLoad, leaders: LeaderCounts): void {
+  #moveReplica({ overloaded, place }: ReplicaToMove, underloaded: BrokerLoad, leaders: LeaderCounts): void {
     const target = targetOf(place.partition);
-    rich.replicas -= 1;
-    poor.replicas += 1;
-    if (target[0] === rich.brokerId) {
-      rich.leaders -= 1;
-      poor.leaders += 1;
-      addTo(leaders, rich.brokerId, -1);
-      addTo(leaders, poor.brokerId, 1);
+    overloaded.replicas -= 1;
+    underloaded.replicas += 1;
+    if (target[0] === overloaded.brokerId) {
+      overloaded.leaders -= 1;
+      underloaded.leaders += 1;
+      addTo(leaders, overloaded.brokerId, -1);
+      addTo(leaders, underloaded.brokerId, 1);
     }
-    const changed = target.map((brokerId) => (brokerId === rich.brokerId ? poor.brokerId : brokerId));
+    const changed = target.map((brokerId) => (brokerId === overloaded.brokerId ? underloaded.brokerId : brokerId));
     this.#start(place, changed, 'balance');
   }
 

@@ -447,11 +447,11 @@ function proposeInSync(
 function shouldBeInSync(core: PartitionCore, role: LeaderRole, brokerId: BrokerId): boolean {
   if (brokerId === core.brokerId) return true;
   const progress = role.followers.get(brokerId);
-  if (progress === undefined || hasFallenOut(core, progress)) return false;
+  if (progress === undefined || isOutOfSync(core, progress)) return false;
   return role.inSync.committed.includes(brokerId) || canJoinInSync(core, role, progress);
 }
 
-function hasFallenOut({ nowMs, limits }: PartitionCore, { lagTimer, unreachableTimer }: FollowerProgress): boolean {
+function isOutOfSync({ nowMs, limits }: PartitionCore, { lagTimer, unreachableTimer }: FollowerProgress): boolean {
   return (
     lagTimer.hasExpired(nowMs, limits.replicaLagMsMax) ||
     (lagTimer.isRunning && unreachableTimer.hasExpired(nowMs, limits.unreachableMsMax))

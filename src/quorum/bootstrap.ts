@@ -85,7 +85,7 @@ export interface BootstrapDriverOptions {
   readonly eventLog: EventLog;
   readonly codecs: QuorumCodecs;
   readonly persist: (founding: FoundingSet) => Promise<void>;
-  readonly onJoined: (founding: FoundingSet, standing: FoundingRole) => void;
+  readonly onJoined: (founding: FoundingSet, foundingRole: FoundingRole) => void;
   readonly onFatal: (fault: unknown) => void;
 }
 

@@ -55,8 +55,8 @@ export class LeaderClient {
       if (reply.type === 'outcome-unknown') isUnknown = true;
       const nowMs = clock.monotonicMs();
       if (this.#options.leader() !== undefined) leaderAtMs = nowMs;
-      const isHopeless = request.type === 'read-index' && nowMs - leaderAtMs >= leaderlessReadMsMax;
-      const isOver = isHopeless || nowMs + retryMs >= endMs || this.#options.clusterId() === undefined;
+      const isLeaderlessTooLong = request.type === 'read-index' && nowMs - leaderAtMs >= leaderlessReadMsMax;
+      const isOver = isLeaderlessTooLong || nowMs + retryMs >= endMs || this.#options.clusterId() === undefined;
       if (isOver || !isRetriable(request, reply)) return isUnknown ? withUnknownOutcome(reply) : reply;
       await this.#delay();
     }

@@ -260,8 +260,8 @@ export class BatchHeader {
   #wholeBatch(): Uint8Array {
     const start = this.#fields.byteOffset - this.#bytes.byteOffset;
     const end = start + this.sizeBytes;
-    const isThere = end >= start + batchHeaderBytes && end <= this.#bytes.length;
-    assert(isThere, 'the batch must be complete', () => ({ start, end, bytes: this.#bytes.length }));
+    const isComplete = end >= start + batchHeaderBytes && end <= this.#bytes.length;
+    assert(isComplete, 'the batch must be complete', () => ({ start, end, bytes: this.#bytes.length }));
     return this.#bytes.subarray(start, end);
   }
 }

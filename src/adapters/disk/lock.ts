@@ -26,7 +26,7 @@ export async function lockFolderOfDisk(path: string, absolutePath: string): Prom
   const folderAddress = process.platform === 'linux' ? `/proc/self/fd/${descriptor}` : absolutePath;
   const addressOf = (claim: string): string => `${folderAddress}/${claim}`;
   let server: net.Server | undefined;
-  const giveWay = async (): Promise<void> => {
+  const withdrawClaim = async (): Promise<void> => {
     await fs.rm(addressOf(name), { force: true });
     await new Promise<void>((resolve) => {
       if (server === undefined) resolve();
@@ -44,11 +44,11 @@ export async function lockFolderOfDisk(path: string, absolutePath: string): Prom
     }
     if (!isMine) throw new DiskError('locked', { operation: 'lock', path });
   } catch (cause) {
-    await giveWay();
+    await withdrawClaim();
     throw cause;
   }
   let givenBack: Promise<void> | undefined;
-  return () => (givenBack ??= giveWay());
+  return () => (givenBack ??= withdrawClaim());
 }
 
 function listen(address: string): Promise<net.Server> {

@@ -63,7 +63,7 @@ const deadlineSlackMsMax = 1000;
  * After the server has sent the status, the client must end its half of the stream within this time. Otherwise, the
  * server resets the stream.
  */
-const farewellMsMax = 2000;
+const closeGraceMs = 2000;
 
 export class GrpcAcceptedStream extends ServerInterceptingCall implements AcceptedStream, Closable {
   readonly #parts: AcceptedStreamOptions;
@@ -281,7 +281,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     clearTimeout(this.#timer);
     // If the client does not end its half of the stream in time, the server resets the stream to free the memory of an
     // incomplete message.
-    if (this.#http2Stream?.closed === false) this.#resetAfter(farewellMsMax);
+    if (this.#http2Stream?.closed === false) this.#resetAfter(closeGraceMs);
     this.#inflow.stop();
     this.#parts.onGone(this);
     this.#notifyClosed(status);

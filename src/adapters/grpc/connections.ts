@@ -28,7 +28,7 @@ interface Connection {
  * After grpc-js has asked the client to close an idle connection, the client must close it within this time. Otherwise,
  * the listener closes the connection.
  */
-const farewellMsMax = 2000;
+const closeGraceMs = 2000;
 
 export class RejectedConnections {
   readonly #connectionsMax: number;
@@ -184,7 +184,7 @@ export class ClientConnections {
    * never closes the connection of a client that sends headers slowly.
    */
   closeIdle(): void {
-    const idleBeforeMs = performance.now() - this.#options.limits.connectionIdleMsMax - farewellMsMax;
+    const idleBeforeMs = performance.now() - this.#options.limits.connectionIdleMsMax - closeGraceMs;
     for (const { socket, openStreams, idleSinceMs } of this.#connections.values())
       if (openStreams === 0 && idleSinceMs < idleBeforeMs) socket.destroy();
   }

@@ -97,7 +97,7 @@ export class GrpcListener implements Listener {
         else this.#tls.accept(socket);
       },
     });
-    this.#tendHttp2Servers();
+    this.#configureHttp2Servers();
   }
 
   get endpoint(): string {
@@ -157,7 +157,7 @@ export class GrpcListener implements Listener {
   }
 
   /** Applies settings for which grpc-js has no options. */
-  #tendHttp2Servers(): void {
+  #configureHttp2Servers(): void {
     const inside = http2ServersOf(this.#server);
     this.#expectInternal(inside);
     for (const http2Server of inside.ok ? inside.value : []) {

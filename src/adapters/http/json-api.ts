@@ -157,7 +157,7 @@ export class JsonApi {
 
   #findMethod({ request, method: name }: HttpCall): Result<JsonMethod, HttpProblem> {
     const { headers } = request;
-    const stranger = this.#findStranger(request);
+    const stranger = this.#findOriginProblem(request);
     if (stranger !== undefined) return refused({ httpStatus: 403, status: statusOf('permission-denied', stranger) });
     const method = this.#methods.get(name);
     if (method === undefined) {
@@ -192,7 +192,7 @@ export class JsonApi {
    * request only if the header `host` contains an IP address or a name of this node. With TLS, the browser compares the
    * name with the certificate of the node.
    */
-  #findStranger({ socket, headers: { host = '', origin } }: IncomingMessage): string | undefined {
+  #findOriginProblem({ socket, headers: { host = '', origin } }: IncomingMessage): string | undefined {
     const isSecure = socket instanceof TLSSocket;
     const name = host.replace(/:\d+$/, '').replaceAll(/[[\]]/g, '').toLowerCase();
     const isAddress = isIP(name) !== 0 || name === 'localhost';

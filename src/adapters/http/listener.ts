@@ -53,7 +53,7 @@ const sweepMs = 1_000;
  * If the node responds before it has received the complete request, the client must complete the request within this
  * time. Otherwise, the node closes the connection.
  */
-const farewellMsMax = 2_000;
+const closeGraceMs = 2_000;
 
 export class HttpListener {
   #endpoint = '';
@@ -144,7 +144,7 @@ export class HttpListener {
       if (request.complete) return;
       setTimeout(() => {
         if (!request.complete) socket.destroy();
-      }, farewellMsMax).unref();
+      }, closeGraceMs).unref();
     });
     const [path = ''] = (request.url ?? '').split('?');
     const { api, pages } = this.#options;

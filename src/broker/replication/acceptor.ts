@@ -71,8 +71,8 @@ function findOffsetProblem(
   before: AssignedBatch | undefined,
 ): PushProblemAtBatch | undefined {
   // After compaction, there can be gaps between the offsets of two batches.
-  const isThere = before === undefined ? baseOffset === push.from : baseOffset >= before.nextOffset;
-  if (!isThere) return { type: 'wrong-offset', baseOffset, expected: before?.nextOffset ?? push.from };
+  const hasExpectedOffset = before === undefined ? baseOffset === push.from : baseOffset >= before.nextOffset;
+  if (!hasExpectedOffset) return { type: 'wrong-offset', baseOffset, expected: before?.nextOffset ?? push.from };
   const isInOrder = leaderEpoch >= (before?.leaderEpoch ?? 0) && leaderEpoch <= push.leaderEpoch;
   return isInOrder && parseLeaderEpoch(leaderEpoch).ok ? undefined : { type: 'wrong-epoch', leaderEpoch };
 }

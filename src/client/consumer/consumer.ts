@@ -66,7 +66,7 @@ const finishTimeShare = 0.9;
 const batchRecordsDefault = 1_000;
 
 /** The latest records that a loop has received. These records are finished when the loop requests further records. */
-class RecordsInHand {
+class UnfinishedRecords {
   readonly #fetcher: Fetcher;
   /**
    * Partition of the first record that the loop is processing. `#offset` is the lowest unfinished offset in this
@@ -142,12 +142,12 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   readonly #assignment: Assignment;
   readonly #fetcher: Fetcher;
   readonly #processors = new Map<RecordProcessor, Promise<void>>();
-  readonly #inHand: RecordsInHand;
+  readonly #inHand: UnfinishedRecords;
   /**
    * The last records of loops that have ended. The consumer marks these records as finished when the program requests
    * further records.
    */
-  readonly #unfinished = new Set<RecordsInHand>();
+  readonly #unfinished = new Set<UnfinishedRecords>();
   #starting: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
   /** Aborts the start of the consumer if the program closes the consumer before the start has ended. */
@@ -157,7 +157,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     this.#client = client;
     this.#assignment = assignment;
     this.#fetcher = fetcher;
-    this.#inHand = new RecordsInHand(fetcher);
+    this.#inHand = new UnfinishedRecords(fetcher);
   }
 
   /**
@@ -357,9 +357,9 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     this.#client.members.delete(this);
   }
 
-  #startLoop(): RecordsInHand {
+  #startLoop(): UnfinishedRecords {
     this.#finishPrevious();
-    return new RecordsInHand(this.#fetcher);
+    return new UnfinishedRecords(this.#fetcher);
   }
 
   /**
@@ -378,7 +378,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    * of `takeLater`. If this value is undefined too, the loop ends.
    */
   #iteratorOf<Value>(
-    inHand: RecordsInHand,
+    inHand: UnfinishedRecords,
     takeNow: () => Value | undefined,
     takeLater: () => Promise<Value | undefined>,
   ): AsyncIterableIterator<Value, undefined> {
@@ -408,7 +408,10 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     };
   }
 
-  async #nextRecord(inHand: RecordsInHand, { timeoutMs = Infinity, signal }: NextOptions): Promise<Item | undefined> {
+  async #nextRecord(
+    inHand: UnfinishedRecords,
+    { timeoutMs = Infinity, signal }: NextOptions,
+  ): Promise<Item | undefined> {
     const time = new Deadline(this.#client.clock, { timeoutMs, signal }, 'read a record');
     await time.race(this.#start({}));
     for (;;) {

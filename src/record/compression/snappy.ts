@@ -27,7 +27,7 @@ const nearDistanceMax = 0x7ff;
 const lengthBytesMax = 5;
 /** One compressed byte can produce at most this number of decompressed bytes. */
 const blockRatioMax = 64;
-const unsound = -1;
+const invalidBlock = -1;
 
 export function snappyBlockBytesMax(sourceBytes: number): number {
   return sourceBytes + Math.ceil(sourceBytes / 6) + 32;
@@ -130,22 +130,22 @@ function readElements(block: Uint8Array, headBytes: number, { target, start, end
     from += 1;
     if (kind === tag.literal) {
       const lengthBytes = Math.max(0, (first >>> 2) - longLiteral + 1);
-      if (lengthBytes > block.length - from) return unsound;
+      if (lengthBytes > block.length - from) return invalidBlock;
       const bytes = 1 + (lengthBytes === 0 ? first >>> 2 : readLow(fields, from, lengthBytes));
       from += lengthBytes;
-      if (bytes > block.length - from || bytes > end - to) return unsound;
+      if (bytes > block.length - from || bytes > end - to) return invalidBlock;
       copyLiterals(target, to, block, from, bytes);
       from += bytes;
       to += bytes;
       continue;
     }
     const distanceBytes = kind === tag.nearCopy ? 1 : kind === tag.copy ? 2 : 4;
-    if (distanceBytes > block.length - from) return unsound;
+    if (distanceBytes > block.length - from) return invalidBlock;
     const high = kind === tag.nearCopy ? (first >>> 5) << 8 : 0;
     const bytes = kind === tag.nearCopy ? ((first >>> 2) & 0x07) + matchBytesMin : (first >>> 2) + 1;
     const distance = high + readLow(fields, from, distanceBytes);
     from += distanceBytes;
-    if (distance === 0 || distance > to - start || bytes > end - to) return unsound;
+    if (distance === 0 || distance > to - start || bytes > end - to) return invalidBlock;
     copyMatch(target, to, distance, bytes);
     to += bytes;
   }

@@ -336,9 +336,9 @@ export class LogCompaction {
    */
   async #swap(group: readonly SegmentFacts[], facts: SegmentFacts, { startGeneration }: Pass): Promise<boolean> {
     const { segments, generation } = this.#options;
-    const isThere = group.every((segment) => segments.sealed.includes(segment));
+    const segmentsExist = group.every((segment) => segments.sealed.includes(segment));
     const isWhole = !segments.damaged.some((range) => group.some(({ base }) => base === range.segment));
-    if (!isThere || !isWhole || generation() !== startGeneration) return false;
+    if (!segmentsExist || !isWhole || generation() !== startGeneration) return false;
     await swapSegments(this.#options, group, [facts]);
     return true;
   }

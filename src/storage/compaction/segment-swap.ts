@@ -212,11 +212,11 @@ function ofOther(
  * file.
  */
 export async function renameSwappedFiles(folder: LogFolder, bases: readonly Offset[]): Promise<void> {
-  const there = new Set(await folder.disk.list(folder.path));
+  const existing = new Set(await folder.disk.list(folder.path));
   for (const base of bases)
     for (const kind of segmentFileKinds) {
       const name = segmentFileName(base, kind);
-      if (there.has(name + compactedEnding))
+      if (existing.has(name + compactedEnding))
         await folder.disk.rename(`${folder.path}/${name}${compactedEnding}`, `${folder.path}/${name}`);
       await folder.handles.close(`${folder.path}/${name}`);
     }

@@ -94,8 +94,8 @@ export class LogFolder {
    * caller must sync the folder after this call.
    */
   async markDeleted(base: Offset): Promise<readonly string[]> {
-    const there = new Set(await this.disk.list(this.path));
-    const names = segmentFileKinds.map((kind) => segmentFileName(base, kind)).filter((name) => there.has(name));
+    const existing = new Set(await this.disk.list(this.path));
+    const names = segmentFileKinds.map((kind) => segmentFileName(base, kind)).filter((name) => existing.has(name));
     for (const name of names) {
       await this.handles.close(`${this.path}/${name}`);
       await this.disk.rename(`${this.path}/${name}`, `${this.path}/${name}${deletedEnding}`);
@@ -171,14 +171,14 @@ export function logBaseOffsets({ isTruncating, active }: LogCheckpoint, bases: r
 }
 
 export function inventoryFolder(checkpoint: LogCheckpoint, bases: readonly Offset[]): FolderInventory {
-  const there = new Set<number>(bases);
+  const existing = new Set<number>(bases);
   const { active, sealed } = checkpoint;
   const known = new Set<number>(sealed.map(({ base }) => base));
-  const firstThere = sealed.findIndex(({ base }) => there.has(base));
+  const firstExisting = sealed.findIndex(({ base }) => existing.has(base));
   // A log deletes its oldest segments first. If segments are missing at the start of the log, the log has deleted them
   // since the last checkpoint, so they are not damage.
-  const kept = firstThere < 0 ? [] : sealed.slice(firstThere);
-  const lost = kept.filter(({ base }) => !there.has(base)).map(wholeSegment);
+  const kept = firstExisting < 0 ? [] : sealed.slice(firstExisting);
+  const lost = kept.filter(({ base }) => !existing.has(base)).map(wholeSegment);
   const toScan = [active.base, ...bases.filter((base) => base > active.base)];
   assert(
     toScan.every((base, at) => at === 0 || base > (toScan[at - 1] ?? 0)),

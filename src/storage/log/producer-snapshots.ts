@@ -76,8 +76,8 @@ export async function deleteProducerSnapshots(
   { above, isEmpty = false }: { readonly above: Offset; readonly isEmpty?: boolean },
 ): Promise<void> {
   const states = await listStates(folder);
-  const beginsThere = isEmpty && states.includes(above);
-  const dropped = states.filter((offset) => offset > above || (beginsThere && offset < above));
+  const startsAtSnapshot = isEmpty && states.includes(above);
+  const dropped = states.filter((offset) => offset > above || (startsAtSnapshot && offset < above));
   for (const offset of dropped) await removeState(folder, offset);
   // Without this sync, a deleted snapshot could exist again after a crash, although the batches that it describes no
   // longer exist.

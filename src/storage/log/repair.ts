@@ -133,14 +133,14 @@ export class RangeRepair {
       if (problem !== undefined) return refused(problem);
       at += checked.value.sizeBytes;
     }
-    return at > 0 ? ok({ position, ownedBytes: ownedBytes.subarray(0, at) }) : refused(this.#misfit);
+    return at > 0 ? ok({ position, ownedBytes: ownedBytes.subarray(0, at) }) : refused(this.#mismatch);
   }
 
   #add(header: BatchHeader, prefix: number): RepairProblem | undefined {
     const { sizeBytes, baseOffset, nextOffset, leaderEpoch } = header;
     const { to, endPosition } = this.range;
     if (!header.checksumMatches()) return { type: 'flawed', flaw: { type: 'bad-checksum' } };
-    if (nextOffset > to || this.#position + sizeBytes > endPosition) return this.#misfit;
+    if (nextOffset > to || this.#position + sizeBytes > endPosition) return this.#mismatch;
     if (leaderEpoch !== this.#epochs.epochAt(offset(baseOffset))) {
       const isLater = !this.#isEndUnknown && leaderEpoch > (this.#epochs.epochAt(to) ?? -1);
       if (isLater) return { type: 'other-epoch', baseOffset, leaderEpoch };
@@ -153,7 +153,7 @@ export class RangeRepair {
     return undefined;
   }
 
-  get #misfit(): RepairProblem {
+  get #mismatch(): RepairProblem {
     return { type: 'does-not-fit', at: this.#next };
   }
 }

@@ -297,9 +297,9 @@ class Verification {
     beside: { headerChecksums: HeaderChecksumTable; checksummedEnd: number },
   ): Promise<SegmentIndexChecker> {
     const file = segmentFileName(base, 'index');
-    const isThere = this.#names.has(file) && this.#names.has(segmentFileName(base, 'timeindex'));
-    const found = isThere ? await readIndex(this.#folder, base) : undefined;
-    if (isThere && found === undefined)
+    const hasIndexFiles = this.#names.has(file) && this.#names.has(segmentFileName(base, 'timeindex'));
+    const found = hasIndexFiles ? await readIndex(this.#folder, base) : undefined;
+    if (hasIndexFiles && found === undefined)
       this.#add({
         type: 'unreadable-hint',
         isDamage: false,

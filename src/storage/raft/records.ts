@@ -177,11 +177,11 @@ function readPlace(reader: ByteReader): LogPlace {
 }
 
 function readSnapshot(reader: ByteReader): SnapshotPointer | undefined {
-  const isThere = reader.uint8() === 1;
+  const hasSnapshot = reader.uint8() === 1;
   const place = readPlace(reader);
   const sizeBytes = reader.position();
   const contentCrc = reader.uint32();
-  return isThere ? { place, sizeBytes, contentCrc } : undefined;
+  return hasSnapshot ? { place, sizeBytes, contentCrc } : undefined;
 }
 
 /**

@@ -123,7 +123,7 @@ export class SnapshotWriter {
    * True while a chunk is being written. After a failed write, the value stays true, so that no further write is
    * possible.
    */
-  #isChunkUnderWay = false;
+  #isChunkInFlight = false;
   #state: 'writing' | 'finished' | 'abandoned' = 'writing';
 
   private constructor(options: SnapshotWriterOptions, file: DiskFile) {
@@ -160,7 +160,7 @@ export class SnapshotWriter {
 
   async finish(): Promise<SnapshotPointer> {
     assert(this.#state === 'writing', 'a snapshot must not be finished twice', { state: this.#state });
-    assert(!this.#isChunkUnderWay, 'all writes of a snapshot must succeed before the snapshot is finished');
+    assert(!this.#isChunkInFlight, 'all writes of a snapshot must succeed before the snapshot is finished');
     const sizeBytes = this.sizeBytes;
     if (this.#pendingBytes > 0) await this.#writeChunk();
     this.#state = 'finished';
@@ -186,15 +186,15 @@ export class SnapshotWriter {
     const { position } = chunkSpan(this.header, { number, sizeBytes: this.sizeBytes });
     this.#contentCrc = crc32c(content, this.#contentCrc);
     assert(
-      !this.#isChunkUnderWay,
+      !this.#isChunkInFlight,
       'two writes of a snapshot must not run at the same time, and no write may follow a failed write',
       {
         number,
       },
     );
-    this.#isChunkUnderWay = true;
+    this.#isChunkInFlight = true;
     await this.#file.write(position, [encodeChunk(number, content)]);
-    this.#isChunkUnderWay = false;
+    this.#isChunkInFlight = false;
     this.#chunksWritten += 1;
     this.#pendingBytes = 0;
   }

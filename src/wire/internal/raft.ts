@@ -268,8 +268,8 @@ function index(field: string, value: number | null | undefined): LogIndex {
 
 export const peerFrameCodec: Codec<PeerFrame> = messageCodec(
   wire.ConverseRequest,
-  (saying) =>
-    saying.type === 'hello' ? { hello: helloToWire(saying.hello) } : { raft: raftMessageToWire(saying.message) },
+  (frame) =>
+    frame.type === 'hello' ? { hello: helloToWire(frame.hello) } : { raft: raftMessageToWire(frame.message) },
   (message): PeerFrame => {
     if (message.hello) return { type: 'hello', hello: helloFromWire(message.hello) };
     return { type: 'raft', message: raftMessageFromWire(message.raft) };

@@ -161,23 +161,25 @@ export function resetToWire({ logStartOffset, producers }: ResetMessage): Proper
   };
 }
 
-export function partitionMessageFromWire(saying: Properties<'PartitionSaying'>): ControlMessage | UncheckedPush {
+export function partitionMessageFromWire(
+  partitionMessage: Properties<'PartitionSaying'>,
+): ControlMessage | UncheckedPush {
   const conversation: ReplicationSession = {
-    leaderEpoch: epochFrom('leader_epoch', saying.leaderEpoch),
-    brokerEpoch: valueOrFail('broker_epoch', parseBrokerEpoch(saying.brokerEpoch ?? 0)),
-    placedAt: valueOrFail('placed_at', parseLogIndex(saying.placedAt ?? 0)),
-    session: count('session', saying.session),
+    leaderEpoch: epochFrom('leader_epoch', partitionMessage.leaderEpoch),
+    brokerEpoch: valueOrFail('broker_epoch', parseBrokerEpoch(partitionMessage.brokerEpoch ?? 0)),
+    placedAt: valueOrFail('placed_at', parseLogIndex(partitionMessage.placedAt ?? 0)),
+    session: count('session', partitionMessage.session),
   };
-  if (saying.push) return pushFromWire(conversation, saying.push);
-  if (saying.progress) return progressFromWire(conversation, saying.progress);
-  if (saying.attach) return attachFromWire(conversation, saying.attach);
-  if (saying.diverged) {
-    const { epoch, end } = saying.diverged;
+  if (partitionMessage.push) return pushFromWire(conversation, partitionMessage.push);
+  if (partitionMessage.progress) return progressFromWire(conversation, partitionMessage.progress);
+  if (partitionMessage.attach) return attachFromWire(conversation, partitionMessage.attach);
+  if (partitionMessage.diverged) {
+    const { epoch, end } = partitionMessage.diverged;
     return { type: 'diverged', ...conversation, epoch: epochFrom('epoch', epoch), end: offsetFrom('end', end) };
   }
-  if (saying.reset) {
-    const { start: logStartOffset, producers } = saying.reset;
-    const { evictedProducerIdMax: evicted, evictedProducerEpochMax: evictedEpoch } = saying.reset;
+  if (partitionMessage.reset) {
+    const { start: logStartOffset, producers } = partitionMessage.reset;
+    const { evictedProducerIdMax: evicted, evictedProducerEpochMax: evictedEpoch } = partitionMessage.reset;
     const table = {
       producers: (producers ?? []).map(producerFromWire),
       evictedIdMax:
@@ -185,7 +187,7 @@ export function partitionMessageFromWire(saying: Properties<'PartitionSaying'>):
           ? undefined
           : valueOrFail('evicted_producer_id_max', parseProducerId(evicted)),
       evictedEpochMax: smallOf('evicted_producer_epoch_max', evictedEpoch, producerEpochMax),
-      ...transactionsFromWire(saying.reset.coordinatorEpochs ?? []),
+      ...transactionsFromWire(partitionMessage.reset.coordinatorEpochs ?? []),
     };
     return { type: 'reset', ...conversation, logStartOffset: offsetFrom('start', logStartOffset), producers: table };
   }
@@ -328,15 +330,15 @@ export const replicaFrameCodec = {
     sayings: readonly PartitionMessageFrame<ControlMessage>[],
   ): OwnedParts {
     const writer = new ReverseWriter();
-    for (const saying of sayings.toReversed()) writeMessage(writer, saying);
+    for (const partitionMessage of sayings.toReversed()) writeMessage(writer, partitionMessage);
     writeNumbers(writer, numbers);
     return [writer.finishOwned()];
   },
 
-  encodePush(numbers: readonly PartitionNumber[], saying: PartitionMessageFrame<PushMessage>): OwnedParts {
-    const batches = saying.message.batches.map(({ ownedBytes }) => ownedBytes);
+  encodePush(numbers: readonly PartitionNumber[], partitionMessage: PartitionMessageFrame<PushMessage>): OwnedParts {
+    const batches = partitionMessage.message.batches.map(({ ownedBytes }) => ownedBytes);
     const writer = new ReverseWriter(batches.reduce((total, { length }) => total + length, 0));
-    writeMessage(writer, saying);
+    writeMessage(writer, partitionMessage);
     writeNumbers(writer, numbers);
     return [writer.finishOwned(), ...mergeAdjacentParts(batches)];
   },
@@ -364,9 +366,9 @@ function frameFromWire(message: odradek.internal.v1.ReplicateRequest.$Properties
     isFinal: message.isGoodbye ?? false,
     hasConnectionLoss: message.hasLost ?? false,
     numbers: (message.numbers ?? []).map(partitionNumberFromWire),
-    messages: (message.sayings ?? []).map((saying) => ({
-      number: saying.number ?? 0,
-      message: partitionMessageFromWire(saying),
+    messages: (message.sayings ?? []).map((partitionMessage) => ({
+      number: partitionMessage.number ?? 0,
+      message: partitionMessageFromWire(partitionMessage),
     })),
   };
 }

@@ -95,9 +95,9 @@ test('a push is sent without copying its batches, and arrives as slices of one m
   const message = joined(parts);
   const frame = mustRead(message);
   expect(frame).toMatchObject({ type: 'messages', numbers: [{ number: 5, key }] });
-  const saying = frame.type === 'messages' ? frame.messages[0] : undefined;
-  if (saying?.message.type !== 'push') throw new Error('a push was sent');
-  const { ownedBatches, ...rest } = saying.message;
+  const partitionMessage = frame.type === 'messages' ? frame.messages[0] : undefined;
+  if (partitionMessage?.message.type !== 'push') throw new Error('a push was sent');
+  const { ownedBatches, ...rest } = partitionMessage.message;
   expect({ ...rest, ownedBatches: Buffer.from(ownedBatches) }).toEqual(arrived(push));
   expect(ownedBatches.buffer).toBe(message.buffer);
 });
@@ -105,8 +105,11 @@ test('a push is sent without copying its batches, and arrives as slices of one m
 test('a push without batches is decoded: it carries positions only', () => {
   const push = pushOf([]);
   const frame = mustRead(joined(codec.encodePush([], { number: 0, message: push })));
-  const saying = frame.type === 'messages' ? frame.messages[0] : undefined;
-  expect(saying).toEqual({ number: 0, message: { ...(arrived(push) as object), ownedBatches: Buffer.alloc(0) } });
+  const partitionMessage = frame.type === 'messages' ? frame.messages[0] : undefined;
+  expect(partitionMessage).toEqual({
+    number: 0,
+    message: { ...(arrived(push) as object), ownedBatches: Buffer.alloc(0) },
+  });
 });
 
 test('the handwritten encoder gives the same bytes as the proto file', () => {
@@ -130,8 +133,8 @@ test('a message of an earlier release names placement 0, and a message for place
   const [attach] = oneOfEachMessage();
   if (attach === undefined) throw new Error('there is an attach message');
   const bytes = joined(codec.encodeControl([], [{ number: 1, message: { ...attach, placedAt: indexZero } }]));
-  const [saying] = wire.ReplicateRequest.decode(bytes).sayings;
-  expect(Object.keys(saying ?? {})).not.toContain('placedAt');
+  const [partitionMessage] = wire.ReplicateRequest.decode(bytes).sayings;
+  expect(Object.keys(partitionMessage ?? {})).not.toContain('placedAt');
   expect(mustRead(bytes)).toMatchObject({ messages: [{ message: { type: 'attach', placedAt: 0 } }] });
 });
 
@@ -189,7 +192,7 @@ test('a message with any flipped bit gives a value or an error, and never throws
 });
 
 test('numbers that are invalid positions are rejected with the name of their field', () => {
-  const saying = { number: 0, leaderEpoch: 1, brokerEpoch: 1, session: 1 };
+  const partitionMessage = { number: 0, leaderEpoch: 1, brokerEpoch: 1, session: 1 };
   const cases: readonly (readonly [field: string, changes: odradek.internal.v1.PartitionSaying.$Properties])[] = [
     ['next', { progress: { next: 2 ** 53, durable: 1 } }],
     ['next', { progress: { next: -1 } }],
@@ -207,7 +210,7 @@ test('numbers that are invalid positions are rejected with the name of their fie
     ['body', {}],
   ];
   for (const [field, changes] of cases) {
-    const bytes = wire.ReplicateRequest.encode({ sayings: [{ ...saying, ...changes }] }).finish();
+    const bytes = wire.ReplicateRequest.encode({ sayings: [{ ...partitionMessage, ...changes }] }).finish();
     expect(codec.decode(bytes)).toMatchObject({ ok: false, problem: { field } });
   }
 });
