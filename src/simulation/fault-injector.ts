@@ -143,7 +143,7 @@ export class StorageFaults {
   }
 
   /** Causes a fault on a random machine. Returns true if the fault had an effect. */
-  strike(kind: StorageFaultKind, random: SimulatedRandom): boolean {
+  inject(kind: StorageFaultKind, random: SimulatedRandom): boolean {
     if (kind === 'bit rot') return this.#rot(random);
     if (this.#machines.length === 0) return false;
     const { disk, stores } = random.pick(this.#machines);
@@ -216,7 +216,7 @@ export interface FaultInjectorOptions {
  * Half of the crashes happen between two operations of the same turn, after a random number of operations up to this
  * maximum.
  */
-const doomOperationsMax = 30;
+const operationsUntilCrashMax = 30;
 const coreDownMs = 20;
 const wallJumpMsMax = 10 * 365 * 86_400_000;
 
@@ -227,7 +227,7 @@ export class FaultInjector {
   readonly #random: SimulatedRandom;
   readonly #storage: StorageFaults;
   readonly #cuts: SeedReduction;
-  readonly #struck: string[] = [];
+  readonly #injected: string[] = [];
   #isFrozen = false;
 
   constructor({ simulation, plan, scope, random, cuts }: FaultInjectorOptions) {
@@ -251,14 +251,14 @@ export class FaultInjector {
   }
 
   /** Names of the faults that had an effect. A name consists of the kind and the number of the fault. */
-  get struck(): readonly string[] {
-    return this.#struck;
+  get injected(): readonly string[] {
+    return this.#injected;
   }
 
   start(): void {
     const { network } = this.#simulation;
     network.behavior = this.#plan.behavior;
-    network.links.setWeather(this.#plan.weather);
+    network.links.setConditions(this.#plan.linkConditions);
     this.#storage.start();
     for (const machine of this.#processes())
       if (this.#cuts.machines.has(machine.name)) machine.crash();
@@ -274,7 +274,7 @@ export class FaultInjector {
     this.#isFrozen = true;
     const { network } = this.#simulation;
     network.healAmong(new Set(core));
-    network.links.setWeather(this.#plan.weather);
+    network.links.setConditions(this.#plan.linkConditions);
     for (const name of core) {
       const machine = this.#simulation.mustFindProcess(name);
       machine.spare();
@@ -295,15 +295,15 @@ export class FaultInjector {
     const name = `${kind} ${number}`;
     const random = this.#random.fork(name);
     this.#later(random.exponential(meanMs), () => {
-      if (!this.#cuts.faults.has(name) && this.#strike(kind, random)) {
+      if (!this.#cuts.faults.has(name) && this.#inject(kind, random)) {
         this.#simulation.world.reached.count(faultCounter(kind));
-        this.#struck.push(name);
+        this.#injected.push(name);
       }
       this.#repeat(kind, meanMs, number + 1);
     });
   }
 
-  #strike(kind: FaultKind, random: SimulatedRandom): boolean {
+  #inject(kind: FaultKind, random: SimulatedRandom): boolean {
     switch (kind) {
       case 'rough weather':
         return this.#degradeLinks(random);
@@ -330,7 +330,7 @@ export class FaultInjector {
       case 'disk error':
       case 'sync failure':
       case 'bit rot':
-        return this.#storage.strike(kind, random);
+        return this.#storage.inject(kind, random);
       default:
         return assertUnreachable(kind);
     }
@@ -338,8 +338,8 @@ export class FaultInjector {
 
   #degradeLinks(random: SimulatedRandom): boolean {
     const { links } = this.#simulation.network;
-    links.setWeather(this.#plan.roughWeather);
-    this.#later(this.#lastsMs(random), () => links.setWeather(this.#plan.weather));
+    links.setConditions(this.#plan.degradedLinkConditions);
+    this.#later(this.#lastsMs(random), () => links.setConditions(this.#plan.linkConditions));
     return true;
   }
 
@@ -389,7 +389,7 @@ export class FaultInjector {
     const victim = this.#pickRunning(random);
     if (victim === undefined) return false;
     if (random.chance(0.5)) victim.crash();
-    else victim.dieAtOperation(random.integerBetween(1, doomOperationsMax), 'crash');
+    else victim.dieAtOperation(random.integerBetween(1, operationsUntilCrashMax), 'crash');
     return true;
   }
 
@@ -398,9 +398,9 @@ export class FaultInjector {
    * immediately, or later between two operations of its process.
    */
   #powerCut(random: SimulatedRandom): boolean {
-    const doomed = random.chance(0.5) ? this.#pickRunning(random) : undefined;
-    if (doomed !== undefined) {
-      doomed.dieAtOperation(random.integerBetween(1, doomOperationsMax), 'power-cut');
+    const dying = random.chance(0.5) ? this.#pickRunning(random) : undefined;
+    if (dying !== undefined) {
+      dying.dieAtOperation(random.integerBetween(1, operationsUntilCrashMax), 'power-cut');
       return true;
     }
     const running = this.#processes().filter(({ state }) => state !== 'down');

@@ -54,8 +54,8 @@ export interface FaultPlan {
   readonly intervalMsMean: ReadonlyMap<FaultKind, number>;
   readonly lastsMsMean: number;
   readonly downMsMean: number;
-  readonly weather: LinkConditions;
-  readonly roughWeather: LinkConditions;
+  readonly linkConditions: LinkConditions;
+  readonly degradedLinkConditions: LinkConditions;
   readonly behavior: NetworkBehavior;
   readonly machinesToDamage: readonly string[];
   readonly syncMsMean: number;
@@ -97,8 +97,8 @@ export function drawFaultPlan(
     ),
     lastsMsMean: random.acrossMagnitudes(20, 2_000),
     downMsMean: random.acrossMagnitudes(10, 1_000),
-    weather: drawLinkConditions(random, { meanMsMax: 20, tailChance: 0 }),
-    roughWeather: drawLinkConditions(random, { meanMsMax: 100, tailChance: 0.1 }),
+    linkConditions: drawLinkConditions(random, { meanMsMax: 20, tailChance: 0 }),
+    degradedLinkConditions: drawLinkConditions(random, { meanMsMax: 100, tailChance: 0.1 }),
     behavior: drawNetworkBehavior(random),
     machinesToDamage: random
       .shuffled(scope.storageMachines)

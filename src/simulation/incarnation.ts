@@ -24,7 +24,7 @@ export class Incarnation {
   #state: 'running' | 'paused' | 'dead' = 'running';
   #changedAtAction = -1;
   #held: (() => void)[] = [];
-  #doom: { operationsLeft: number; readonly strike: () => void } | undefined;
+  #plannedCrash: { operationsLeft: number; readonly crash: () => void } | undefined;
 
   constructor(world: SimulatedWorld, processName: string, number: number, onExit: (fault: FaultError) => void) {
     this.world = world;
@@ -71,7 +71,7 @@ export class Incarnation {
    * operation and settle no promise.
    */
   mayAct(operation: string): boolean {
-    if (this.#doom !== undefined) this.#approachDoom(this.#doom);
+    if (this.#plannedCrash !== undefined) this.#countDownToCrash(this.#plannedCrash);
     if (this.#state === 'running' || this.#changedAtAction === this.world.scheduler.actionsRun)
       return this.#state !== 'dead';
     this.world.fail({
@@ -82,16 +82,16 @@ export class Incarnation {
   }
 
   /**
-   * Calls `strike` just before the nth operation from now on, so that a process can crash between two operations of the
-   * same turn. `strike` must end the process.
+   * Calls `crash` just before the nth operation from now on, so that a process can crash between two operations of the
+   * same turn. `crash` must end the process.
    */
-  doomAt(nthOperation: number, strike: () => void): void {
+  crashAt(nthOperation: number, crash: () => void): void {
     assert(nthOperation >= 1, 'the number of the operation must be at least 1', { nthOperation });
-    this.#doom = { operationsLeft: nthOperation, strike };
+    this.#plannedCrash = { operationsLeft: nthOperation, crash };
   }
 
   spare(): void {
-    this.#doom = undefined;
+    this.#plannedCrash = undefined;
   }
 
   /** Registers a function that runs when the process ends. The functions run in the order of their registration. */
@@ -138,11 +138,11 @@ export class Incarnation {
     for (const cleanUp of this.#onDeath) cleanUp(ending);
   }
 
-  #approachDoom(doom: { operationsLeft: number; readonly strike: () => void }): void {
-    doom.operationsLeft -= 1;
-    if (doom.operationsLeft > 0) return;
-    this.#doom = undefined;
-    if (this.#state === 'running') doom.strike();
+  #countDownToCrash(plannedCrash: { operationsLeft: number; readonly crash: () => void }): void {
+    plannedCrash.operationsLeft -= 1;
+    if (plannedCrash.operationsLeft > 0) return;
+    this.#plannedCrash = undefined;
+    if (this.#state === 'running') plannedCrash.crash();
   }
 
   #become(state: 'running' | 'paused' | 'dead'): void {

@@ -120,12 +120,12 @@ export class LiveTime {
       return false;
     }
     const nextMs = scheduler.nextMs;
-    const hurry = this.#fastForward;
-    if (hurry !== undefined) {
-      const holds = hurry.condition();
-      if (!holds && (nextMs ?? Infinity) <= hurry.untilMs) return scheduler.runNext();
-      if (!holds) scheduler.passUntil(hurry.untilMs);
-      hurry.onEnd(holds);
+    const fastForward = this.#fastForward;
+    if (fastForward !== undefined) {
+      const holds = fastForward.condition();
+      if (!holds && (nextMs ?? Infinity) <= fastForward.untilMs) return scheduler.runNext();
+      if (!holds) scheduler.passUntil(fastForward.untilMs);
+      fastForward.onEnd(holds);
     }
     if (nextMs === undefined) return false;
     if (nextMs > this.#allowedMs) this.#checkProgress();

@@ -124,7 +124,7 @@ export class SimulatedProcess {
   dieAtOperation(nthOperation: number, ending: 'crash' | 'power-cut'): void {
     const incarnation = this.#mustRun();
     this.#world.trace.record(this.name, `${ending} at operation ${nthOperation}`);
-    incarnation.doomAt(nthOperation, () => (ending === 'crash' ? this.crash() : this.powerCut()));
+    incarnation.crashAt(nthOperation, () => (ending === 'crash' ? this.crash() : this.powerCut()));
   }
 
   /** Cancels the effect of `dieAtOperation`. */

@@ -33,7 +33,7 @@ export interface SeedOptions {
   readonly cuts?: SeedReduction;
 }
 
-interface SeedCourse {
+interface SeedProgress {
   machines: readonly string[];
   faults: readonly string[];
   steps: number;
@@ -51,11 +51,11 @@ export async function runSeed(
   seed: number,
   { observe, cuts = noReduction }: SeedOptions = {},
 ): Promise<SeedReport> {
-  const course: SeedCourse = { machines: [], faults: [], steps: 0 };
+  const progress: SeedProgress = { machines: [], faults: [], steps: 0 };
   const simulation = new Simulation({ seed, ...(observe === undefined ? {} : { observe }) });
   const { world } = simulation;
   try {
-    await runPhases(simulation, scenario, { cuts, course });
+    await runPhases(simulation, scenario, { cuts, progress });
   } catch (fault) {
     // An error of the scenario or of the simulator also fails the seed.
     world.fail({ what: 'the simulator must not throw errors', facts: { thrown: String(fault) }, cause: fault });
@@ -69,14 +69,14 @@ export async function runSeed(
     counters: world.reached.entries(),
     problem: world.problem,
     lastLines: world.trace.lastLines(),
-    ...course,
+    ...progress,
   };
 }
 
 async function runPhases(
   simulation: Simulation,
   scenario: Scenario,
-  { cuts, course }: { readonly cuts: SeedReduction; readonly course: SeedCourse },
+  { cuts, progress }: { readonly cuts: SeedReduction; readonly progress: SeedProgress },
 ): Promise<void> {
   const { world } = simulation;
   const random = world.random.fork('run');
@@ -87,14 +87,14 @@ async function runPhases(
   world.reached.drawn('machines to damage', plan.machinesToDamage.length);
   for (const kind of plan.intervalMsMean.keys()) world.reached.drawn('faults', kind);
   const injector = new FaultInjector({ simulation, plan, scope: run.scope, random: random.fork('faults'), cuts });
-  course.machines = run.scope.machines;
-  course.faults = injector.struck;
+  progress.machines = run.scope.machines;
+  progress.faults = injector.injected;
   injector.start();
   let isCoreHealed = false;
   keepStepping(simulation, run, () => {
     if (isCoreHealed) return true;
-    course.steps += 1;
-    return !cuts.steps.has(course.steps);
+    progress.steps += 1;
+    return !cuts.steps.has(progress.steps);
   });
   const check = checker(
     simulation,

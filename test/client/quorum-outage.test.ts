@@ -53,7 +53,7 @@ test('without a quorum, a change fails with the reason and a known outcome, also
   const { machine, client, log } = await startOutage(234);
   // The remaining node first notices that the quorum has no leader.
   await log.cluster.run(10_000);
-  log.cluster.simulation.network.links.setWeather({ ...normalLinkConditions, delayMsMin: 30 });
+  log.cluster.simulation.network.links.setConditions({ ...normalLinkConditions, delayMsMin: 30 });
   for (const timeoutMs of [2_000, 5_000, 9_000]) {
     const create = () => client.admin().topics.create('new', { timeoutMs });
     const failed = await machine.run(() => create().catch((error: unknown) => error as OdradekError));

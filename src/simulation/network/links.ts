@@ -35,7 +35,7 @@ export interface LinkWaiter {
 export class SimulatedLink {
   readonly from: string;
   readonly to: string;
-  weather: LinkConditions;
+  conditions: LinkConditions;
   readonly #random: SimulatedRandom;
   readonly #scheduler: SimulatedScheduler;
   #isCut = false;
@@ -44,13 +44,13 @@ export class SimulatedLink {
   #waiters = new Set<LinkWaiter>();
 
   constructor(
-    { from, to, weather }: { readonly from: string; readonly to: string; readonly weather: LinkConditions },
+    { from, to, conditions }: { readonly from: string; readonly to: string; readonly conditions: LinkConditions },
     scheduler: SimulatedScheduler,
     random: SimulatedRandom,
   ) {
     this.from = from;
     this.to = to;
-    this.weather = weather;
+    this.conditions = conditions;
     this.#scheduler = scheduler;
     this.#random = random;
   }
@@ -69,7 +69,7 @@ export class SimulatedLink {
   }
 
   drawDelayMs(): number {
-    const { delayMsMin, delayMsMean, heavyTailChance, heavyTailFactor } = this.weather;
+    const { delayMsMin, delayMsMean, heavyTailChance, heavyTailFactor } = this.conditions;
     const delayMs = delayMsMin + this.#random.exponential(delayMsMean);
     return heavyTailChance > 0 && this.#random.chance(heavyTailChance) ? delayMs * heavyTailFactor : delayMs;
   }
@@ -108,7 +108,7 @@ export class SimulatedLinks {
   readonly #scheduler: SimulatedScheduler;
   readonly #random: SimulatedRandom;
   readonly #links = new Map<string, SimulatedLink>();
-  #weather: LinkConditions = normalLinkConditions;
+  #conditions: LinkConditions = normalLinkConditions;
 
   constructor(scheduler: SimulatedScheduler, random: SimulatedRandom) {
     this.#scheduler = scheduler;
@@ -119,16 +119,16 @@ export class SimulatedLinks {
     const key = `${from}>${to}`;
     let link = this.#links.get(key);
     if (link === undefined) {
-      const weather = from === to ? loopbackConditions : this.#weather;
-      link = new SimulatedLink({ from, to, weather }, this.#scheduler, this.#random.fork(key));
+      const conditions = from === to ? loopbackConditions : this.#conditions;
+      link = new SimulatedLink({ from, to, conditions }, this.#scheduler, this.#random.fork(key));
       this.#links.set(key, link);
     }
     return link;
   }
 
   /** Sets the delays of all links between machines, including links that are created later. */
-  setWeather(weather: LinkConditions): void {
-    this.#weather = weather;
-    for (const link of this.#links.values()) if (link.from !== link.to) link.weather = weather;
+  setConditions(conditions: LinkConditions): void {
+    this.#conditions = conditions;
+    for (const link of this.#links.values()) if (link.from !== link.to) link.conditions = conditions;
   }
 }

@@ -119,10 +119,10 @@ export class StreamSide implements OpenedStream, AcceptedStream {
     if (this.#creditBytes > 0) this.breakOff(status, status);
   }
 
-  /** Ends this side with `status`. The other side gets the status `told`, unless a network fault prevents this. */
-  breakOff(status: Status, told: Status): void {
+  /** Ends this side with `status`. The other side gets the status `peerStatus`, unless a network fault prevents this. */
+  breakOff(status: Status, peerStatus: Status): void {
     if (this.#isOver) return;
-    this.outgoing.send({ type: 'over', status: told });
+    this.outgoing.send({ type: 'over', status: peerStatus });
     const { incarnation } = this;
     incarnation.world.scheduler.soon(() => incarnation.enter(() => this.#handlers?.onClose(status)));
     this.#finish(status);

@@ -64,7 +64,7 @@ export class SimulatedKeyValueStore implements KeyValueStore {
     for (const { key } of writes) assertStoreKey(key);
     if (this.#state === 'read-only after a failed batch') return Promise.reject(this.#fault('batch', this.#state));
     const { contents, chance } = this.#options;
-    const appendPerhaps = (): void => {
+    const maybeAppend = (): void => {
       if (chance(0.5)) contents.appendFailed(writes.map(owned));
     };
     return this.#perform({
@@ -77,9 +77,9 @@ export class SimulatedKeyValueStore implements KeyValueStore {
       },
       onFailure: () => {
         if (this.#state === 'open') this.#state = 'read-only after a failed batch';
-        appendPerhaps();
+        maybeAppend();
       },
-      cutShort: appendPerhaps,
+      cutShort: maybeAppend,
     });
   }
 

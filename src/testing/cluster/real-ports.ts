@@ -102,15 +102,15 @@ function acceptedBy(machine: SimulatedProcess, accept: StreamAcceptor): StreamAc
     machine.run(() => {
       handlers = accept(incoming, stream);
     });
-    const tell = (say: (told: StreamHandlers) => void): void =>
+    const dispatch = (notify: (target: StreamHandlers) => void): void =>
       machine.run(() => {
-        if (handlers !== undefined) say(handlers);
+        if (handlers !== undefined) notify(handlers);
       });
     return {
-      onMessage: (ownedMessage) => tell((told) => told.onMessage(ownedMessage)),
-      onCredit: () => tell((told) => told.onCredit()),
-      onEnd: () => tell((told) => told.onEnd()),
-      onClose: (status) => tell((told) => told.onClose(status)),
+      onMessage: (ownedMessage) => dispatch((target) => target.onMessage(ownedMessage)),
+      onCredit: () => dispatch((target) => target.onCredit()),
+      onEnd: () => dispatch((target) => target.onEnd()),
+      onClose: (status) => dispatch((target) => target.onClose(status)),
     };
   };
 }

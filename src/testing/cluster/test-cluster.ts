@@ -130,7 +130,7 @@ export class TestCluster implements AsyncDisposable {
     const configs = configsOf(options);
     this.#brokers = new Set(configs.flatMap(({ nodeId, roles }) => (roles.includes('broker') ? [nodeId] : [])));
     this.#simulation = new Simulation({ seed: options.seed ?? new NodeRandom().integerBelow(2 ** 32) });
-    this.#simulation.network.links.setWeather(instantLinks);
+    this.#simulation.network.links.setConditions(instantLinks);
     const { world } = this.#simulation;
     this.#activity = new ClientActivity(this.#clock, options.keepAliveMs);
     const clock = new NodeClock({ keepsRunning: false });

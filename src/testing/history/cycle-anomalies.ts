@@ -216,26 +216,26 @@ export function cycleThrough(
   graph: DependencyGraph,
   { edge, kinds, component }: { edge: DependencyEdge; kinds: number; component: Int32Array },
 ): readonly DependencyEdge[] {
-  const cameBy = new Map<number, DependencyEdge>();
+  const incomingEdges = new Map<number, DependencyEdge>();
   const queue = [edge.to];
-  for (let at = 0; at < queue.length && !cameBy.has(edge.from); at += 1) {
+  for (let at = 0; at < queue.length && !incomingEdges.has(edge.from); at += 1) {
     const node = queue[at] as number;
     for (let position = graph.firstEdgeOf(node); position < graph.firstEdgeOf(node + 1); position += 1) {
       const next = graph.edgeAt(position);
       const isInside = (next.kind & kinds) !== 0 && component[next.to] === component[edge.to];
-      if (!isInside || next.to === edge.to || cameBy.has(next.to)) continue;
-      cameBy.set(next.to, next);
+      if (!isInside || next.to === edge.to || incomingEdges.has(next.to)) continue;
+      incomingEdges.set(next.to, next);
       queue.push(next.to);
     }
   }
-  const wayBack: DependencyEdge[] = [];
+  const returnPath: DependencyEdge[] = [];
   for (let node = edge.from; node !== edge.to;) {
-    const step = cameBy.get(node);
+    const step = incomingEdges.get(node);
     assert(step !== undefined, 'the nodes of a component must reach each other', { node });
-    wayBack.push(step);
+    returnPath.push(step);
     node = step.from;
   }
-  return [edge, ...wayBack.toReversed()];
+  return [edge, ...returnPath.toReversed()];
 }
 
 interface CycleClass {

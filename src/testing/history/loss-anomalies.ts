@@ -114,8 +114,8 @@ function missingFrom(order: VersionOrder): readonly Missing[] {
   const missing: Missing[] = [];
   for (const value of order.log.values.values()) {
     const { writer, isPolled } = value;
-    if (writer === undefined || isPolled || !mustBeThere(writer) || order.mayVanish(value)) continue;
-    missing.push({ value, writer, offset: highestOffsetOf(value) ?? value.toldOffset });
+    if (writer === undefined || isPolled || !mustBeInLog(writer) || order.mayVanish(value)) continue;
+    missing.push({ value, writer, offset: highestOffsetOf(value) ?? value.acknowledgedOffset });
   }
   return missing.sort((left, right) => (left.offset ?? Infinity) - (right.offset ?? Infinity) || 0);
 }
@@ -124,7 +124,7 @@ function missingFrom(order: VersionOrder): readonly Missing[] {
  * Returns true if the log must contain the values of the operation: the operation succeeded, or it is a transaction
  * with an unknown outcome, and a client polled one of its values.
  */
-function mustBeThere({ outcome, f, sends }: LogOperation): boolean {
+function mustBeInLog({ outcome, f, sends }: LogOperation): boolean {
   return outcome === 'ok' || (outcome === 'unknown' && f === 'txn' && sends.some(({ isPolled }) => isPolled));
 }
 

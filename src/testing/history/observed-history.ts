@@ -218,7 +218,7 @@ export class ObservedHistory {
     if (offset === undefined) return;
     const isBinding = observed.writer?.outcome === 'ok' && (observed.terms.acks ?? 'all') === 'all';
     if (isBinding) observed.log.acknowledged(observed, { offset, line: this.#lines });
-    else observed.toldOffset = offset;
+    else observed.acknowledgedOffset = offset;
   }
 
   #readsOf(answers: readonly PollAnswer[]): readonly PartitionRead[] {

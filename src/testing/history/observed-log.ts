@@ -50,7 +50,7 @@ export interface ObservedValue {
   terms: KnownTerms;
   /** Proven offsets of the value. More than one proven offset is an anomaly. */
   readonly places: Place[];
-  toldOffset: number | undefined;
+  acknowledgedOffset: number | undefined;
   isPolled: boolean;
   /** The highest proven offset of the partition at the start of the send. The value must get a higher offset. */
   floor: number;
@@ -92,7 +92,7 @@ export class ObservedLog {
       writer: undefined,
       terms: usualTerms,
       places: [],
-      toldOffset: undefined,
+      acknowledgedOffset: undefined,
       isPolled: false,
       floor: -1,
       floorLine: 0,

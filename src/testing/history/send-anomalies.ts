@@ -41,16 +41,19 @@ export function findOffsetAnomalies(order: VersionOrder, report: AnomalyReport):
  * Returns true if the value has two offsets. With acks=leader, this can happen without a fault of the log: the log
  * loses the value after its acknowledgement, and a retry stores the value again.
  */
-function isTwice({ places, toldOffset, isPolled }: ObservedValue): boolean {
-  return places.length > 1 || (toldOffset !== undefined && isPolled && places[0]?.offset !== toldOffset);
+function isTwice({ places, acknowledgedOffset, isPolled }: ObservedValue): boolean {
+  return (
+    places.length > 1 || (acknowledgedOffset !== undefined && isPolled && places[0]?.offset !== acknowledgedOffset)
+  );
 }
 
 function reportDuplicate(value: ObservedValue, report: AnomalyReport): void {
-  const { log, places, toldOffset, writer } = value;
+  const { log, places, acknowledgedOffset, writer } = value;
   const isPromised = value.terms.idempotent !== false && places.length > 1;
   report.add(isPromised ? 'duplicate' : 'retry-duplicate', () => {
     const known = places.map(({ offset }) => offset);
-    const offsets = toldOffset === undefined || known.includes(toldOffset) ? known : [...known, toldOffset];
+    const offsets =
+      acknowledgedOffset === undefined || known.includes(acknowledgedOffset) ? known : [...known, acknowledgedOffset];
     offsets.sort((left, right) => left - right);
     return {
       log,

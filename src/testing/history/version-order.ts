@@ -63,7 +63,7 @@ export class VersionOrder {
 
   /** Returns true if compaction, retention or a request may have deleted the value. */
   mayVanish(value: ObservedValue): boolean {
-    const offset = highestOffsetOf(value) ?? value.toldOffset;
+    const offset = highestOffsetOf(value) ?? value.acknowledgedOffset;
     // If the offset of the value is unknown, the value may have been deleted with all records before the log start
     // offset.
     if (this.#start > 0 && (offset ?? 0) < this.#start) return true;

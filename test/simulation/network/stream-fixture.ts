@@ -16,10 +16,10 @@ const startEventsMax = 1_000;
 
 export function simulatedStreamFixture(
   streamLimits: StreamLimits,
-  { seed, linkConditions: weather }: FixtureOptions = { seed: 1, linkConditions: normalLinkConditions },
+  { seed, linkConditions }: FixtureOptions = { seed: 1, linkConditions: normalLinkConditions },
 ): StreamFixture {
   const simulation = new Simulation({ seed, streamLimits });
-  simulation.network.links.setWeather(weather);
+  simulation.network.links.setConditions(linkConditions);
   const networks = new Map<string, Network>();
   const network = (name: string): Network => {
     const known = networks.get(name);
