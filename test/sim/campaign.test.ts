@@ -12,7 +12,7 @@ import { readSimArguments } from './arguments.ts';
 import { startWorker } from './worker-process.ts';
 
 /** Returns results without running a seed. */
-function pretender(change: (report: ChunkReport) => Partial<ChunkReport> = () => ({})): ChunkRunner & {
+function fakeRunner(change: (report: ChunkReport) => Partial<ChunkReport> = () => ({})): ChunkRunner & {
   readonly asked: SeedChunk[];
 } {
   const asked: SeedChunk[] = [];
@@ -36,7 +36,7 @@ if (register === undefined) throw new Error('the register is a scenario');
 
 test('every seed runs once, with any number of processes', async () => {
   for (const count of [1, 2, 3]) {
-    const drivers = Array.from({ length: count }, () => pretender());
+    const drivers = Array.from({ length: count }, () => fakeRunner());
     const result = await runCampaign({ ...options, runners: drivers });
     expect(seedsOf(drivers.flatMap(({ asked }) => asked))).toEqual(Array.from({ length: 105 }, (_, at) => at + 1));
     expect(result).toMatchObject({ seedsRun: 105, runs: 105, failures: [], unequal: [] });
@@ -47,19 +47,19 @@ test('every seed runs once, with any number of processes', async () => {
 test('the hash of a campaign does not depend on the number of processes', async () => {
   const hashOf = async (drivers: CampaignOptions['runners']): Promise<string> =>
     (await runCampaign({ ...options, runners: drivers })).hash;
-  expect(await hashOf([pretender()])).toBe(await hashOf([pretender(), pretender(), pretender()]));
-  expect(await hashOf([pretender()])).not.toBe(await hashOf([pretender(() => ({ hashes: ['1'] }))]));
+  expect(await hashOf([fakeRunner()])).toBe(await hashOf([fakeRunner(), fakeRunner(), fakeRunner()]));
+  expect(await hashOf([fakeRunner()])).not.toBe(await hashOf([fakeRunner(() => ({ hashes: ['1'] }))]));
 });
 
 test('the second run of a seed is in another process, and differences are reported', async () => {
-  const drivers = [pretender(), pretender()];
+  const drivers = [fakeRunner(), fakeRunner()];
   const result = await runCampaign({ ...options, twice: true, runners: drivers });
   expect(result).toMatchObject({ seedsRun: 105, runs: 210, unequal: [] });
   const [one, other] = drivers.map(({ asked }) => asked.map(({ from }) => from));
   expect(new Set(one).size + new Set(other).size).toBeGreaterThan(10);
 
   let runs = 0;
-  const forgetful = pretender(({ hashes }) => {
+  const forgetful = fakeRunner(({ hashes }) => {
     runs += 1;
     return runs === 4 ? { hashes: hashes.with(2, 'different') } : {};
   });
@@ -70,7 +70,7 @@ test('the second run of a seed is in another process, and differences are report
 });
 
 test('a campaign with that option ends at its first failure', async () => {
-  const failing = pretender(({ chunk }) =>
+  const failing = fakeRunner(({ chunk }) =>
     chunk.from > 30
       ? { failures: [{ seed: chunk.from, what: 'a promise', facts: {}, stack: undefined, lastLines: [] }] }
       : {},
@@ -81,7 +81,7 @@ test('a campaign with that option ends at its first failure', async () => {
 });
 
 test('a coverage counter that stays at zero fails a long campaign', async () => {
-  const result = await runCampaign({ ...options, runners: [pretender()] });
+  const result = await runCampaign({ ...options, runners: [fakeRunner()] });
   const scenario = { ...register, mustReach: ['crash', 'power cut'], mustReachWithinSeeds: 100 };
   expect(unreached(scenario, result)).toEqual(['power cut']);
   expect(hasPassed(scenario, result)).toBe(false);

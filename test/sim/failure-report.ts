@@ -17,16 +17,16 @@ export async function describeFailedSeed(scenario: Scenario, seed: number, limit
   if (whole.problem === undefined) return `seed ${seed} does not fail\n`;
   const shrunk = await shrinkSeed(scenario, whole, limits);
   const lines: string[] = [];
-  const told = new Map<string, number>();
+  const counts = new Map<string, number>();
   const print = (line: string): void => {
     if (talk.test(line)) return;
     const same = line.replaceAll(/(?<!\w)\d+(\.\d+)?/g, '');
-    const count = (told.get(same) ?? 0) + 1;
-    told.set(same, count);
+    const count = (counts.get(same) ?? 0) + 1;
+    counts.set(same, count);
     if (count <= sameMax || !life.test(line)) lines.push(line);
   };
   await runSeed(scenario, seed, { cuts: shrunk.cuts, observe: print });
-  const more = [...told].filter(([same, count]) => count > sameMax && life.test(same));
+  const more = [...counts].filter(([same, count]) => count > sameMax && life.test(same));
   const left = lines.length - linesMax;
   return [
     '',

@@ -16,8 +16,8 @@ import { readSimArguments, type SimArguments } from './arguments.ts';
 import { serveChunks, startWorker } from './worker-process.ts';
 
 /** Maximum time for the reduction of a failing seed. */
-const storyMsMax = 60_000;
-const storyRunsMax = 1_000;
+const shrinkMsMax = 60_000;
+const shrinkRunsMax = 1_000;
 
 const argv = process.argv.slice(2);
 if (argv[0] === '--worker') serveChunks();
@@ -42,7 +42,7 @@ async function oneSeed(scenario: Scenario, seed: number): Promise<boolean> {
   const failure = failureOf(report);
   if (failure !== undefined) {
     console.log(failureText(scenario.name, { ...failure, lastLines: [] }));
-    await tellInShort(scenario, seed);
+    await printShrunkSeed(scenario, seed);
   }
   console.log(`seed ${seed}: trace ${report.hash}, ${report.events} events, ${Math.round(report.virtualMs)} ms`);
   return failure === undefined;
@@ -72,13 +72,13 @@ async function manySeeds(scenario: Scenario, options: SimArguments): Promise<boo
   console.log(campaignText(scenario, result, performance.now() - startedMs));
   const first = result.failures[0];
   if (stopAtFirst && first !== undefined) console.log(`needed ${first.seed - from + 1} seeds`);
-  if (!stopAtFirst && first !== undefined) await tellInShort(scenario, first.seed);
+  if (!stopAtFirst && first !== undefined) await printShrunkSeed(scenario, first.seed);
   // A run that stops at its first failure has too few seeds for its coverage counters.
   return stopAtFirst ? first === undefined : hasPassed(scenario, result);
 }
 
-async function tellInShort(scenario: Scenario, seed: number): Promise<void> {
-  const endMs = performance.now() + storyMsMax;
-  const limits = { runsMax: storyRunsMax, hasTime: () => performance.now() < endMs };
+async function printShrunkSeed(scenario: Scenario, seed: number): Promise<void> {
+  const endMs = performance.now() + shrinkMsMax;
+  const limits = { runsMax: shrinkRunsMax, hasTime: () => performance.now() < endMs };
   console.log(await describeFailedSeed(scenario, seed, limits));
 }

@@ -25,17 +25,17 @@ test('a planted bug is reported with the machines, faults and operations that it
   // The reduced run has a normal history.
   const again = await runSeed(scenario, seed, { cuts });
   expect(again.hash).toBe(least.hash);
-  const story = await describeFailedSeed(scenario, seed, limits);
-  expect(story.split('\n').length).toBeLessThan(40);
-  expect(story).toMatch(/seed 1 in short, .* of \d+ faults/);
-  expect(story).toContain(`PROBLEM: ${whole.problem?.what}`);
+  const description = await describeFailedSeed(scenario, seed, limits);
+  expect(description.split('\n').length).toBeLessThan(40);
+  expect(description).toMatch(/seed 1 in short, .* of \d+ faults/);
+  expect(description).toContain(`PROBLEM: ${whole.problem?.what}`);
 });
 
 test('a seed without a failure is reported as such, and without time a seed is reported unreduced', async () => {
   expect(await describeFailedSeed(registerScenario(), seed, limits)).toBe('seed 1 does not fail\n');
-  const story = await describeFailedSeed(registerScenario('acknowledges before the sync'), seed, {
+  const description = await describeFailedSeed(registerScenario('acknowledges before the sync'), seed, {
     ...limits,
     hasTime: () => false,
   });
-  expect(story).toContain('after 0 runs of it');
+  expect(description).toContain('after 0 runs of it');
 });

@@ -59,14 +59,14 @@ class ChunkInProgress {
   }
 
   readonly #onMessage = (message: unknown): void => {
-    const told = message as FromWorker;
-    if (told.type === 'began') {
-      this.#seed = told.seed;
+    const fromWorker = message as FromWorker;
+    if (fromWorker.type === 'began') {
+      this.#seed = fromWorker.seed;
       this.#await();
       return;
     }
     this.#leave();
-    this.#resolve(told.report);
+    this.#resolve(fromWorker.report);
   };
 
   readonly #onExit = (code: number | null, signal: string | null): void => {

@@ -139,7 +139,7 @@ class KafkaProducer {
       const wanted = this.#isIdempotent ? random.integerBetween(1, inFlightMax) : 1;
       const values = Array.from({ length: wanted }, nextValue).filter((value) => value !== undefined);
       for (const value of values)
-        this.#tell(partition, { type: 'invoke', value, acks: this.#acks, idempotent: this.#isIdempotent });
+        this.#addToHistory(partition, { type: 'invoke', value, acks: this.#acks, idempotent: this.#isIdempotent });
       if (values.length > 0 && !(await this.#deliver(partition, values))) {
         // The producer no longer knows its next sequence number.
         this.#identity = undefined;
@@ -235,12 +235,12 @@ class KafkaProducer {
   }
 
   #settle(partition: number, line: SendLine, what: string): void {
-    this.#tell(partition, line);
+    this.#addToHistory(partition, line);
     this.#world.count(what);
     this.#world.onSettled();
   }
 
-  #tell(partition: number, line: SendLine): void {
+  #addToHistory(partition: number, line: SendLine): void {
     const { nowMs, write } = this.#world;
     write({ t: Math.floor(nowMs()), process: this.#number, f: 'send', topic, partition, ...line });
   }

@@ -100,7 +100,7 @@ export class ClusterProducer {
     send.attempts += 1;
     const { leaderOf, brokers, world } = this.#shared;
     const leader = brokers.find(({ id }) => id === leaderOf(send.key));
-    const partitionHandle = doorOf(leader, send.key);
+    const partitionHandle = partitionHandleOf(leader, send.key);
     if (leader === undefined || partitionHandle === undefined) return this.#again(send);
     let isEnded = false;
     const onEnd = (end: ProduceOutcome | undefined): void => {
@@ -137,7 +137,7 @@ export class ClusterProducer {
     if (send.mayBeDone && !this.isIdempotent) this.#giveUp(send, 'outcome unknown');
     else if (end?.type === 'refused' && !passesByItself(end.problem.type)) {
       this.#giveUp(send, end.problem.type);
-      this.#beginAnew();
+      this.#restart();
     } else this.#again(send);
   }
 
@@ -148,13 +148,13 @@ export class ClusterProducer {
   #giveUp(send: Send, error: string): void {
     this.#sending = undefined;
     this.#write(send.key, { type: send.mayBeDone ? 'info' : 'fail', value: send.value, error });
-    if (send.mayBeDone) this.#beginAnew();
+    if (send.mayBeDone) this.#restart();
   }
 
   /**
    * Continues with a new producer id. After an unknown outcome, the producer does not know its next sequence number.
    */
-  #beginAnew(): void {
+  #restart(): void {
     this.#id = this.#shared.nextProducerId();
     this.#sequences.clear();
   }
@@ -196,7 +196,7 @@ export class ClusterConsumer {
     if (this.#isPolling) return;
     const { brokers, leaderOf, random, world } = this.#shared;
     const broker = allowFollower ? random.pick(brokers) : brokers.find(({ id }) => id === leaderOf(this.key));
-    const partitionHandle = doorOf(broker, this.key);
+    const partitionHandle = partitionHandleOf(broker, this.key);
     if (broker === undefined || partitionHandle === undefined) return;
     if (!this.#isAssigned) this.#assign();
     this.#isPolling = true;
@@ -249,7 +249,7 @@ export class ClusterConsumer {
   }
 }
 
-function doorOf(broker: BrokerUnderTest | undefined, key: TopicIdPartition): PartitionHandle | undefined {
+function partitionHandleOf(broker: BrokerUnderTest | undefined, key: TopicIdPartition): PartitionHandle | undefined {
   const found = broker?.life?.host?.find(key);
   return found === undefined || 'type' in found ? undefined : found;
 }

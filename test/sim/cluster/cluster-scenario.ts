@@ -294,7 +294,7 @@ class ClusterRun implements ScenarioRun {
     const haveRead = this.#lastReaders.every(
       ({ next, watermark: highWatermark }) => highWatermark !== undefined && next >= highWatermark,
     );
-    if (!haveRead || !this.#allAreInSync() || !this.#allAreHome()) return false;
+    if (!haveRead || !this.#allAreInSync() || !this.#allHavePreferredLeader()) return false;
     if (this.#moves?.areDrained(this.#image) === false) return false;
     if (this.#isCompacted && !this.#agree()) return false;
     this.#judge();
@@ -308,7 +308,7 @@ class ClusterRun implements ScenarioRun {
   #judge(): void {
     if (this.#isJudged) return;
     this.#isJudged = true;
-    const hasGivenUp = (partition: number): boolean => this.#losses?.isSaidOf(partition) === true;
+    const hasGivenUp = (partition: number): boolean => this.#losses?.isLossReported(partition) === true;
     const verdict = this.#history.judge(this.#isCompacted ? [topic] : [], hasGivenUp);
     this.#flaw ??= findingOf(verdict, 'clients get only possible responses');
     for (const { key, values, next } of this.#lastReaders) {
@@ -353,12 +353,12 @@ class ClusterRun implements ScenarioRun {
   #agree(): boolean {
     const drivers = this.#brokers.flatMap(({ life }) => [...(life?.host?.drivers() ?? [])]);
     const ends = new Map(drivers.map(({ key, log }) => [key.partition, log.logEndOffset]));
-    const isTold = drivers.every(({ key, view }) => view.highWatermark === ends.get(key.partition));
+    const highWatermarksAreCurrent = drivers.every(({ key, view }) => view.highWatermark === ends.get(key.partition));
     const replicaCount = this.#keys().reduce(
       (sum, key) => sum + (findPartition(this.#image, key)?.replicas.length ?? 0),
       0,
     );
-    if (this.#maps === undefined && (!isTold || drivers.length !== replicaCount)) return false;
+    if (this.#maps === undefined && (!highWatermarksAreCurrent || drivers.length !== replicaCount)) return false;
     this.#maps ??= new CompactedTopicCheck(this.#brokers, replicaCount);
     const { problem: flaw, isDone, isInterrupted } = this.#maps;
     if (isInterrupted) this.#maps = undefined;
@@ -375,7 +375,7 @@ class ClusterRun implements ScenarioRun {
   }
 
   /** True when the replacement node has returned the partitions that it took over. */
-  #allAreHome(): boolean {
+  #allHavePreferredLeader(): boolean {
     return this.#keys().every((key) => {
       const partition = findPartition(this.#image, key);
       return partition?.leader === partition?.replicas[0]?.brokerId;
@@ -493,7 +493,7 @@ class ClusterRun implements ScenarioRun {
   /** A leader has reported lost records. A client that has read a lost record starts again. */
   #onLossSaid({ partition }: TopicIdPartition, leader: BrokerId): void {
     assert(this.#losses !== undefined, 'flushed records are never given up', { partition, leader });
-    this.#losses.onSaid(partition, leader);
+    this.#losses.onLossReported(partition, leader);
     this.#consumers = [];
     this.#lastReaders = [];
   }

@@ -55,7 +55,7 @@ export class PowerLosses {
   }
 
   /** Handles the report of a leader about a possible loss. A killed process does not cause such a loss. */
-  onSaid(partition: number, leader: BrokerId): void {
+  onLossReported(partition: number, leader: BrokerId): void {
     assert(this.#cuts.has(leader), 'only a power failure causes loss in a topic with durability=replicated', {
       partition,
       leader,
@@ -63,7 +63,7 @@ export class PowerLosses {
     this.#said.add(partition);
   }
 
-  isSaidOf(partition: number): boolean {
+  isLossReported(partition: number): boolean {
     return this.#said.has(partition);
   }
 

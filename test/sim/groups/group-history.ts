@@ -75,13 +75,14 @@ export class GroupHistory {
    * `awakeSinceMs` is the end of the last pause of the member. A paused member cannot know that it has lost the
    * partition.
    */
-  onHandedOut(tenure: PartitionOwnership, offset: number, awakeSinceMs: number): void {
-    const { latest } = this.#of(tenure.partition);
-    if (offset < tenure.acknowledged) this.#break('G1: a new owner starts at the committed offset', { tenure, offset });
-    if (latest === undefined || latest.number === tenure.number) return;
+  onDelivered(ownership: PartitionOwnership, offset: number, awakeSinceMs: number): void {
+    const { latest } = this.#of(ownership.partition);
+    if (offset < ownership.acknowledged)
+      this.#break('G1: a new owner starts at the committed offset', { ownership, offset });
+    if (latest === undefined || latest.number === ownership.number) return;
     const sinceMs = Math.max(latest.begunMs, awakeSinceMs);
     if (this.#nowMs() - sinceMs > instantMs)
-      this.#break('G2: a partition has one active member', { tenure, latest, offset, awakeSinceMs });
+      this.#break('G2: a partition has one active member', { ownership, latest, offset, awakeSinceMs });
     else this.#count('returned to a paused member');
   }
 
@@ -97,10 +98,10 @@ export class GroupHistory {
    * `askedNumber` is the number of the latest assignment when the member sent the commit. If `askedNumber` is later
    * than the assignment of the member, the commit must fail.
    */
-  onAcknowledged(tenure: PartitionOwnership, offset: number, askedNumber: number): void {
-    const facts = this.#of(tenure.partition);
-    if (askedNumber !== tenure.number)
-      this.#break('G3: a former owner cannot commit', { tenure, offset, askedNumber, latest: facts.latest });
+  onAcknowledged(ownership: PartitionOwnership, offset: number, askedNumber: number): void {
+    const facts = this.#of(ownership.partition);
+    if (askedNumber !== ownership.number)
+      this.#break('G3: a former owner cannot commit', { ownership, offset, askedNumber, latest: facts.latest });
     facts.acknowledged = Math.max(facts.acknowledged, offset);
     this.#count('committed');
   }

@@ -113,7 +113,7 @@ class GroupsRun implements ScenarioRun {
   readonly #partitionCount: number;
   #topicId: TopicId | undefined;
   #auditor: GroupLogCheck | undefined;
-  #isCalm = false;
+  #faultsAreOver = false;
   #hasWritten = false;
   /** Number of completed log reads at the time when all records were processed. */
   #whenDone: { readonly ends: number; readonly acknowledged: readonly number[] } | undefined;
@@ -145,7 +145,7 @@ class GroupsRun implements ScenarioRun {
   step(): void {
     const { world, network } = this.#simulation;
     const member = this.#simulation.mustFindProcess(this.#random.pick(this.#members));
-    if (this.#isCalm || member.state !== 'running' || !this.#random.chance(0.12)) return;
+    if (this.#faultsAreOver || member.state !== 'running' || !this.#random.chance(0.12)) return;
     const aloneMs = this.#random.integerBetween(aloneMsMin, aloneMsMax);
     if (this.#random.chance(0.5)) {
       for (const node of this.scope.storageMachines) network.cut(member.name, node);
@@ -191,8 +191,8 @@ class GroupsRun implements ScenarioRun {
   }
 
   onCoreHealed(): void {
-    this.#isCalm = true;
-    this.#departed.beginAnew();
+    this.#faultsAreOver = true;
+    this.#departed.restart();
   }
 
   /**
@@ -230,7 +230,7 @@ class GroupsRun implements ScenarioRun {
       ledger: this.#ledger,
       awakeSinceMs: () => this.#awakeSinceMs.get(name) ?? 0,
       count: (what: string) => this.#count(what),
-      isCalm: () => this.#isCalm,
+      faultsAreOver: () => this.#faultsAreOver,
     };
     while (this.#topicId === undefined) await delay(ports.clock, 100);
     await this.#kind.run(member, ports, { topicId: this.#topicId, partitionCount: this.#partitionCount });
@@ -242,7 +242,7 @@ class GroupsRun implements ScenarioRun {
     this.#topicId = await this.#makeTopic(client);
     const producer = client.producer();
     const sends: Promise<void>[] = [];
-    for (let sent = 0; !this.#isCalm && sent < sendsMax; sent += 1) {
+    for (let sent = 0; !this.#faultsAreOver && sent < sendsMax; sent += 1) {
       const partition = this.#random.integerBelow(this.#partitionCount);
       const sending = producer.send(topic, { key: `k${sent % 20}`, value: `v${sent}`, partition });
       sends.push(

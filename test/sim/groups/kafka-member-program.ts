@@ -65,7 +65,7 @@ export class KafkaMemberProgram {
   }
 
   async run(): Promise<void> {
-    const { random, name, count, isCalm } = this.#world;
+    const { random, name, count, faultsAreOver } = this.#world;
     if (random.chance(0.5)) this.#groupInstanceId = name;
     for (;;) {
       const generation = await this.#join();
@@ -78,7 +78,7 @@ export class KafkaMemberProgram {
       if (positions !== undefined) await this.#process(generation, positions);
       for (const { ownership } of positions ?? []) ownership.isOver = true;
       count('revoked');
-      if (!isCalm() && random.chance(0.2)) await this.#leave();
+      if (!faultsAreOver() && random.chance(0.2)) await this.#leave();
       // A program that starts again with its instance id gets its partitions back.
       else if (this.#groupInstanceId !== null && random.chance(0.3)) this.#memberId = '';
     }
@@ -141,10 +141,10 @@ export class KafkaMemberProgram {
   }
 
   async #process(generation: Generation, positions: readonly Position[]): Promise<void> {
-    const { random, isCalm, count } = this.#world;
+    const { random, faultsAreOver, count } = this.#world;
     const { clock } = this.#ports;
     let heartbeatAtMs = clock.monotonicMs() + heartbeatMs;
-    for (let rounds = random.integerBetween(5, 100); rounds > 0 || isCalm(); rounds -= 1) {
+    for (let rounds = random.integerBetween(5, 100); rounds > 0 || faultsAreOver(); rounds -= 1) {
       for (const position of positions) await this.#read(position);
       if (!this.#hasSession) {
         // A member that was paused may still commit, and the coordinator has to reject this commit.
@@ -172,7 +172,7 @@ export class KafkaMemberProgram {
     if (read === undefined) this.#turn += 1;
     const end = read?.next ?? from;
     for (; position.next < end && this.#hasSession; position.next += 1) {
-      ledger.onHandedOut(position.ownership, position.next, awakeSinceMs());
+      ledger.onDelivered(position.ownership, position.next, awakeSinceMs());
       ledger.onHandled(partition, position.next);
     }
   }

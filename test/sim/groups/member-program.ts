@@ -25,7 +25,7 @@ export interface MemberWorld {
   readonly awakeSinceMs: () => number;
   readonly count: (what: string) => void;
   /** True in the phase without faults, in which the member reads until all records are processed. */
-  readonly isCalm: () => boolean;
+  readonly faultsAreOver: () => boolean;
 }
 
 export const sessionMsMax = 6_000;
@@ -67,8 +67,8 @@ export class MemberProgram {
     this.#tenures = new Map();
     const forget = (partitions: readonly PartitionName[]): void => {
       for (const { partition } of partitions) {
-        const tenure = this.#tenures.get(partition);
-        if (tenure !== undefined) tenure.isOver = true;
+        const ownership = this.#tenures.get(partition);
+        if (ownership !== undefined) ownership.isOver = true;
         this.#tenures.delete(partition);
       }
     };
@@ -100,13 +100,13 @@ export class MemberProgram {
     let closing: Promise<void> | undefined;
     const slowness = random.pick([0, 0, 5, 40]);
     const work = async (record: ConsumedRecord): Promise<void> => {
-      this.#onHandedOut(record);
+      this.#onDelivered(record);
       if (slowness > 0) await delay(this.#ports.clock, random.exponential(slowness));
       this.#world.ledger.onHandled(record.partition, record.offset);
       if (random.chance(0.05)) await this.#commit(consumer);
       left -= 1;
       // The call is not awaited, because `close` waits for this function.
-      if (left <= 0 && !this.#world.isCalm()) closing ??= consumer.close({ timeoutMs: 5_000 });
+      if (left <= 0 && !this.#world.faultsAreOver()) closing ??= consumer.close({ timeoutMs: 5_000 });
     };
     const orderBy = random.pick(['partition', 'key', 'nothing'] as const);
     await consumer.run(work, { concurrency: random.pick([1, 4]), orderBy });
@@ -115,30 +115,30 @@ export class MemberProgram {
 
   /** Reads with a loop. A record is processed when the program requests the next record. */
   async #loop(consumer: Consumer): Promise<void> {
-    const { random, ledger, isCalm } = this.#world;
-    for (let left = random.integerBetween(5, 300); left > 0 || isCalm(); left -= 1) {
+    const { random, ledger, faultsAreOver } = this.#world;
+    for (let left = random.integerBetween(5, 300); left > 0 || faultsAreOver(); left -= 1) {
       const record = await consumer.next({ timeoutMs: 1_000 });
       if (record === undefined) continue;
-      this.#onHandedOut(record);
+      this.#onDelivered(record);
       if (random.chance(0.1)) await delay(this.#ports.clock, random.exponential(50));
       ledger.onHandled(record.partition, record.offset);
       if (random.chance(0.05)) await this.#commit(consumer);
     }
   }
 
-  #onHandedOut({ partition, offset }: ConsumedRecord): void {
+  #onDelivered({ partition, offset }: ConsumedRecord): void {
     const { ledger, awakeSinceMs, count } = this.#world;
-    const tenure = this.#tenures.get(partition);
+    const ownership = this.#tenures.get(partition);
     // The program was still processing the record when it lost the partition.
-    if (tenure === undefined) count('returned late');
-    else ledger.onHandedOut(tenure, offset, awakeSinceMs());
+    if (ownership === undefined) count('returned late');
+    else ledger.onDelivered(ownership, offset, awakeSinceMs());
   }
 
   async #commit(consumer: Consumer): Promise<void> {
     const { ledger, count } = this.#world;
     const asked = (await consumer.positions({ timeoutMs: 5_000 })).flatMap(({ partition, offset }) => {
-      const tenure = this.#tenures.get(partition);
-      return tenure === undefined ? [] : [{ tenure, offset, latest: ledger.latestNumber(partition) ?? 0 }];
+      const ownership = this.#tenures.get(partition);
+      return ownership === undefined ? [] : [{ ownership, offset, latest: ledger.latestNumber(partition) ?? 0 }];
     });
     try {
       await consumer.commit({ timeoutMs: 5_000 });
@@ -146,7 +146,8 @@ export class MemberProgram {
       if (!(problem instanceof OdradekError)) throw problem;
       return count(`commit refused: ${problem.code}`);
     }
-    for (const { tenure, offset, latest } of asked) if (!tenure.isOver) ledger.onAcknowledged(tenure, offset, latest);
+    for (const { ownership, offset, latest } of asked)
+      if (!ownership.isOver) ledger.onAcknowledged(ownership, offset, latest);
     return undefined;
   }
 }

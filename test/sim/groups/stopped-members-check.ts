@@ -41,7 +41,7 @@ export class StoppedMembersCheck {
   }
 
   /** Restarts the measured times, because a heartbeat of a stopped process may have arrived recently. */
-  beginAnew(): void {
+  restart(): void {
     for (const clientId of this.#servedMs.keys()) this.#servedMs.set(clientId, 0);
   }
 

@@ -58,7 +58,7 @@ const coreRequests = 6;
 const waitMs = 2_000;
 
 /** A node that accepts requests, in one process of the node. */
-interface Door {
+interface MetadataEndpoint {
   readonly process: SimulatedProcess;
   readonly metadata: MetadataQuorum;
 }
@@ -128,7 +128,7 @@ class MetadataRun implements ScenarioRun {
   step(): void {
     this.#noteJoined();
     const share = this.#random.fraction();
-    if (share < 0.5) this.#ask(this.#pickDoor());
+    if (share < 0.5) this.#ask(this.#pickEndpoint());
     else if (share < 0.6) this.#askMany();
     else if (share < 0.75) this.#askAgain();
     else if (share < 0.88) this.#read();
@@ -162,7 +162,7 @@ class MetadataRun implements ScenarioRun {
 
   onCoreHealed(core: readonly string[]): void {
     this.#core = new Set(core);
-    for (const broker of this.#brokers) if (core.includes(broker.process.name)) broker.startAnewIfLeaving();
+    for (const broker of this.#brokers) if (core.includes(broker.process.name)) broker.registerAgainIfLeaving();
     for (const { process } of [...this.#voters, ...this.#brokers]) {
       if (!core.includes(process.name) || this.#upgraded.has(process.name)) continue;
       this.#upgraded.add(process.name);
@@ -206,12 +206,12 @@ class MetadataRun implements ScenarioRun {
     for (const { id, description } of this.#voters) if (description?.clusterId !== undefined) this.#joined.add(id);
   }
 
-  #pickDoor(): Door | undefined {
+  #pickEndpoint(): MetadataEndpoint | undefined {
     const open = this.#doors();
     return open.length === 0 ? undefined : this.#random.pick(open);
   }
 
-  #doors(): readonly Door[] {
+  #doors(): readonly MetadataEndpoint[] {
     const voters = this.#voters.flatMap(({ process, life }) =>
       life === undefined ? [] : [{ process, metadata: life.metadata }],
     );
@@ -225,24 +225,21 @@ class MetadataRun implements ScenarioRun {
 
   /** Sends several requests in one turn, to the controller if possible, so that the run reaches its limits. */
   #askMany(): void {
-    const partitionHandles = this.#doors();
-    const leader = partitionHandles.find(({ process }) =>
+    const available = this.#doors();
+    const leader = available.find(({ process }) =>
       this.#voters.some((voter) => voter.process === process && voter.description?.role === 'leader'),
     );
-    const partitionHandle = leader ?? partitionHandles[0];
-    for (let left = this.#random.integerBetween(2, 6); left > 0; left -= 1) this.#ask(partitionHandle);
+    const endpoint = leader ?? available[0];
+    for (let left = this.#random.integerBetween(2, 6); left > 0; left -= 1) this.#ask(endpoint);
   }
 
-  #ask(partitionHandle: Door | undefined): void {
+  #ask(endpoint: MetadataEndpoint | undefined): void {
     const { count, open } = this.#history;
     if (this.#core === undefined && (open.length >= openRequestsMax || count >= requestsMax)) return;
     if (this.#core !== undefined && this.#coreRequestsLeft === 0) return;
-    if (partitionHandle === undefined) return;
+    if (endpoint === undefined) return;
     if (this.#core !== undefined) this.#coreRequestsLeft -= 1;
-    this.#askAt(
-      partitionHandle,
-      this.#history.add({ requestId: `request ${count + 1}`, command: this.#drawCommand() }),
-    );
+    this.#askAt(endpoint, this.#history.add({ requestId: `request ${count + 1}`, command: this.#drawCommand() }));
   }
 
   /** Repeats a request that ended without a response, or whose node has stopped. */
@@ -256,13 +253,13 @@ class MetadataRun implements ScenarioRun {
         this.#core?.has(asking.process.name) === false
       );
     });
-    const partitionHandle = this.#pickDoor();
-    if (lost.length === 0 || partitionHandle === undefined) return;
+    const endpoint = this.#pickEndpoint();
+    if (lost.length === 0 || endpoint === undefined) return;
     this.#simulation.world.reached.count('metadata: request asked again');
-    this.#askAt(partitionHandle, this.#random.pick(lost));
+    this.#askAt(endpoint, this.#random.pick(lost));
   }
 
-  #askAt({ process, metadata }: Door, asked: SentRequest): void {
+  #askAt({ process, metadata }: MetadataEndpoint, asked: SentRequest): void {
     const { reached } = this.#simulation.world;
     const asking = { process, start: process.starts };
     this.#asking.set(asked, asking);
@@ -277,11 +274,11 @@ class MetadataRun implements ScenarioRun {
   }
 
   #read(): void {
-    const partitionHandle = this.#pickDoor();
-    if (partitionHandle === undefined) return;
+    const endpoint = this.#pickEndpoint();
+    if (endpoint === undefined) return;
     const floor = this.#history.highestRevision;
-    partitionHandle.process.run(() => {
-      void readAt(partitionHandle.metadata).then((revision) => {
+    endpoint.process.run(() => {
+      void readAt(endpoint.metadata).then((revision) => {
         if (revision === undefined) return;
         this.#simulation.world.reached.count('metadata: read confirmed');
         this.#history.onRead(revision, floor);

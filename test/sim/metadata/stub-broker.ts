@@ -87,7 +87,7 @@ export class StubBroker {
   }
 
   /** Returns true after the broker has removed its registration. Only a new process of the broker registers again. */
-  startAnewIfLeaving(): void {
+  registerAgainIfLeaving(): void {
     if (this.#running?.isLeaving !== true) return;
     this.process.crash();
     if (this.process.state === 'down') this.process.start();

@@ -139,8 +139,8 @@ export class ExpectedLog {
     if (this.lastEnd === 'closed' && !isRotten)
       assert(report.scannedBytes === 0, 'a start after a clean shutdown reads no batches', facts);
     // A reset of an empty log to the same offset changes nothing.
-    const isAnew = this.restartingAt !== this.localStart && this.restartingAt === log.localLogStartOffset;
-    if (isAnew) this.restarted(log.localLogStartOffset);
+    const wasReset = this.restartingAt !== this.localStart && this.restartingAt === log.localLogStartOffset;
+    if (wasReset) this.restarted(log.localLogStartOffset);
     this.restartingAt = undefined;
     this.#judgeStarts(log);
     this.#judgeEnd(log);
@@ -167,8 +167,8 @@ export class ExpectedLog {
    * start reports nothing and finds generation 0.
    */
   #hasForgotten({ report, position }: PartitionLog): boolean {
-    const mayBeUnsaid = this.startsBegun > 1 && position.generation === 0;
-    return this.isDamaged && (report.rebuilt.includes('checkpoint') || mayBeUnsaid);
+    const mayBeUnreported = this.startsBegun > 1 && position.generation === 0;
+    return this.isDamaged && (report.rebuilt.includes('checkpoint') || mayBeUnreported);
   }
 
   #forgetProducersBeyond(end: number): void {
@@ -211,10 +211,10 @@ export class ExpectedLog {
         report,
       });
       // A truncation also removes a damaged range that extends beyond its end.
-      const isSaid =
+      const isReported =
         this.isDamaged &&
         (this.startsBegun > 1 || this.truncatingTo !== undefined || (report.dropped?.from ?? Infinity) <= baseOffset);
-      assert(isSaid || nextOffset > promised, 'S1: no reported batch is lost', facts);
+      assert(isReported || nextOffset > promised, 'S1: no reported batch is lost', facts);
       assert(baseOffset >= logEndOffset, 'S1: a batch is kept completely or not at all', facts);
     }
     this.batches = this.batches.slice(0, this.batches.length - lost.length);

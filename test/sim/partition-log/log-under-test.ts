@@ -19,7 +19,7 @@ import { counterOfFailure, counterOfFlip, countersOfStart, type LogCoverageCount
 import { checkRead, readStart } from './check-read.ts';
 
 /** Parts of the process that the log uses. */
-export interface LogHome {
+export interface LogLocation {
   readonly ports: ProcessPorts;
   readonly on: LogDisk;
   /** Returns false when the process has stopped. The log may still run until the end of the turn. */
@@ -37,7 +37,7 @@ export interface LogOptions {
 }
 
 interface Life {
-  readonly home: LogHome;
+  readonly home: LogLocation;
   log: PartitionLog | undefined;
   /** True if the log is open and checked. */
   isReady: boolean;
@@ -86,7 +86,7 @@ export class LogUnderTest {
   }
 
   /** Runs the log until the process ends. A fault throws an error, as in production. */
-  async start(home: LogHome): Promise<void> {
+  async start(home: LogLocation): Promise<void> {
     const life: Life = { home, log: undefined, isReady: false };
     this.#life = life;
     this.expected.startsBegun += 1;
@@ -170,8 +170,8 @@ export class LogUnderTest {
   checkFault(fault: unknown): void {
     if (!(fault instanceof FaultError)) throw fault;
     const error = findDiskError(fault);
-    const isTold = error !== undefined || fault.message === 'the log was closed';
-    assert(isTold || this.expected.isDamaged, 'only a disk failure ends a log', () => ({ fault: String(fault) }));
+    const isNotified = error !== undefined || fault.message === 'the log was closed';
+    assert(isNotified || this.expected.isDamaged, 'only a disk failure ends a log', () => ({ fault: String(fault) }));
   }
 
   /** Reads all batches with different byte limits. Resolves when the read has reached the end of the log. */
@@ -289,7 +289,7 @@ export class LogUnderTest {
   }
 
   /** Deletes the topic and creates a new one with the same name. */
-  async #remove({ ports, on, isAlive }: LogHome): Promise<void> {
+  async #remove({ ports, on, isAlive }: LogLocation): Promise<void> {
     const { clock, eventLog } = ports;
     const { random, world } = this.options;
     this.#removals += 1;

@@ -32,12 +32,12 @@ const without: readonly FaultKind[] = [
 ];
 
 /** These events occur about once in a thousand seeds, so a campaign may miss them. */
-const seldom: readonly string[] = ['log: start found it removed', 'log: bit flipped in an index'];
+const rareEvents: readonly string[] = ['log: start found it removed', 'log: bit flipped in an index'];
 
 export const partitionLogScenario: Scenario = {
   name: 'partition-log',
   mustReach: [
-    ...logCoverageCounters.filter((sighting) => !seldom.includes(sighting)),
+    ...logCoverageCounters.filter((sighting) => !rareEvents.includes(sighting)),
     ...diskFaults,
     ...faultKinds.filter((kind) => !without.includes(kind)).map(faultCounter),
     'process exited on a fault',

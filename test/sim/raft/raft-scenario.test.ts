@@ -27,7 +27,7 @@ test('the same voter seed gives the same history', async () => {
 });
 
 test('a counter history that no single counter can produce is rejected', () => {
-  const told = (...events: readonly (readonly [string, number])[]): string | undefined => {
+  const violationOf = (...events: readonly (readonly [string, number])[]): string | undefined => {
     const history = new CounterHistory();
     for (const [requestId, answer] of events) {
       if (answer === 0) history.onSent(requestId);
@@ -36,11 +36,11 @@ test('a counter history that no single counter can produce is rejected', () => {
     }
     return history.problem?.what.slice(0, 3);
   };
-  expect(told(['a', 0], ['b', 0], ['b', 1], ['a', 2], ['read', 2], ['a', 2])).toBeUndefined();
-  expect(told(['a', 0], ['b', 0], ['a', 1], ['b', 1])).toBe('R17');
-  expect(told(['a', 0], ['b', 0], ['a', 1], ['a', 2])).toBe('R17');
-  expect(told(['x', 1])).toBe('R17');
-  expect(told(['a', 0], ['b', 0], ['a', 2], ['c', 0], ['c', 1])).toBe('R10');
-  expect(told(['a', 0], ['a', 2])).toBe('R10');
-  expect(told(['a', 0], ['b', 0], ['b', 2], ['read', 1])).toBe('R10');
+  expect(violationOf(['a', 0], ['b', 0], ['b', 1], ['a', 2], ['read', 2], ['a', 2])).toBeUndefined();
+  expect(violationOf(['a', 0], ['b', 0], ['a', 1], ['b', 1])).toBe('R17');
+  expect(violationOf(['a', 0], ['b', 0], ['a', 1], ['a', 2])).toBe('R17');
+  expect(violationOf(['x', 1])).toBe('R17');
+  expect(violationOf(['a', 0], ['b', 0], ['a', 2], ['c', 0], ['c', 1])).toBe('R10');
+  expect(violationOf(['a', 0], ['a', 2])).toBe('R10');
+  expect(violationOf(['a', 0], ['b', 0], ['b', 2], ['read', 1])).toBe('R10');
 });

@@ -168,14 +168,16 @@ class RaftRun implements ScenarioRun {
     // The start of a new quorum needs every listed voter, and a voter with a damaged disk never starts.
     if (!this.#isFounded && this.#core.length < this.#voters.length) return true;
     if (this.#coreCommandsLeft > 0 || !this.#commands.every(({ isDone }) => isDone)) return false;
-    const told = this.#core.flatMap(({ life }) => (life === undefined ? [] : [{ life, ...life.voter.describe() }]));
-    const first = told.find(({ leaderId }) => leaderId !== undefined);
+    const descriptions = this.#core.flatMap(({ life }) =>
+      life === undefined ? [] : [{ life, ...life.voter.describe() }],
+    );
+    const first = descriptions.find(({ leaderId }) => leaderId !== undefined);
     if (first === undefined) return false;
     // A voter outside of the healed core may lead a majority without reaching the other voters.
     // A leader outside of the healed core also counts as service.
     if (this.#core.every(({ id }) => id !== first.leaderId)) return true;
-    if (told.length < this.#core.length) return false;
-    return told.every(({ life, voterId, leaderId, lastIndex, commitIndex, committedChain }) => {
+    if (descriptions.length < this.#core.length) return false;
+    return descriptions.every(({ life, voterId, leaderId, lastIndex, commitIndex, committedChain }) => {
       const isMember = first.voters.some((voter) => {
         return voter.voterId === voterId && voter.directoryId === life.voter.directoryId;
       });

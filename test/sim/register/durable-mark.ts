@@ -50,13 +50,13 @@ export class DurableMark {
   }
 
   async raise(sequence: number): Promise<void> {
-    const at = this.#spoiledOrOlder();
+    const at = this.#damagedOrOlder();
     await this.#file.write(slotPositions[at], [encodeSlot(sequence)]);
     await this.#file.sync();
     this.#slots[at] = sequence;
   }
 
-  #spoiledOrOlder(): 0 | 1 {
+  #damagedOrOlder(): 0 | 1 {
     const [first, second] = this.#slots;
     if (first === undefined) return 0;
     return second === undefined || second < first ? 1 : 0;

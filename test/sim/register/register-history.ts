@@ -57,10 +57,10 @@ export class RegisterHistory {
   }
 
   findProblem(registers: number): HistoryProblem | undefined {
-    const unheard = [...this.#open.values()]
+    const unanswered = [...this.#open.values()]
       .filter(({ operation }) => operation.kind === 'write')
       .map((open): Observed => ({ ...open, value: open.operation.value, endedAt: Infinity }));
-    const all = [...this.#done, ...unheard];
+    const all = [...this.#done, ...unanswered];
     for (let register = 0; register < registers; register += 1) {
       const flaw = flawOf(all.filter(({ operation }) => operation.register === register));
       if (flaw !== undefined) return { ...flaw, register };

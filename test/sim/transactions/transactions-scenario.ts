@@ -107,7 +107,7 @@ class TransactionsRun implements ScenarioRun {
   readonly #election: UncleanElection | undefined;
   #hasTopic = false;
   #commitsLeft = commitsMax;
-  #isCalm = false;
+  #faultsAreOver = false;
   #problem: Finding | undefined;
 
   constructor(simulation: Simulation, random: SimulatedRandom) {
@@ -147,14 +147,14 @@ class TransactionsRun implements ScenarioRun {
   }
 
   onCoreHealed(): void {
-    this.#isCalm = true;
+    this.#faultsAreOver = true;
     this.#unstable.clear();
     this.#commitsLeft = commitsAfterFaults;
   }
 
   /** T9: after the faults, every transaction ends, and the reader gets the same numbers from all partitions. */
   hasConverged(): boolean {
-    if (!this.#isCalm || this.#mayContinue() || this.#isAtEnd.includes(false)) return false;
+    if (!this.#faultsAreOver || this.#mayContinue() || this.#isAtEnd.includes(false)) return false;
     if (this.#election?.isDone === false) return false;
     if (this.#election !== undefined) return true;
     const numbersOf = (name: string): number[] => this.#atEnd.map((ofPartition) => ofPartition.get(name) ?? 0);
@@ -170,7 +170,7 @@ class TransactionsRun implements ScenarioRun {
   }
 
   async #electLeaders(ports: ProcessPorts): Promise<void> {
-    while (!this.#isCalm) await delay(ports.clock, retryMs);
+    while (!this.#faultsAreOver) await delay(ports.clock, retryMs);
     await this.#election?.run(ports, names, this.#random.fork('elected role').pick(electedRoles));
     this.#commitsLeft = commitsAfterFaults;
     this.#isAtEnd.fill(false);
@@ -313,7 +313,7 @@ class TransactionsRun implements ScenarioRun {
     const before = this.#unstable.get(partition);
     const openMs = before === undefined ? 0 : nowMs - before.sinceMs;
     if (before !== undefined && before.offset === lastStableOffset && lastStableOffset < highWatermark) {
-      if (this.#isCalm && openMs > transactionMsMax)
+      if (this.#faultsAreOver && openMs > transactionMsMax)
         this.#problem ??= { what: 'T9: every transaction ends in time', facts: { partition, openMs, highWatermark } };
       return;
     }
