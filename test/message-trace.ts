@@ -10,7 +10,7 @@ export class MessageTrace {
   }
 
   /** Adds a line about an action of the test, such as a crash. */
-  say(text: string): void {
+  print(text: string): void {
     this.#lines.push('', `# ${text}`);
   }
 

@@ -10,7 +10,7 @@ import { BatchEncoder } from '../../src/record/encoder.ts';
 import { LocalQuorum } from '../chaos/local-quorum.ts';
 import { RecordPartitions } from '../chaos/record-partitions.ts';
 import { at } from './percentile.ts';
-import { keepUnderWay, produceRequests, type BenchTopic } from './record-flows.ts';
+import { keepInFlight, produceRequests, type BenchTopic } from './record-flows.ts';
 
 const missedBytes = Number(process.env['MISSED_MB'] ?? 1000) * 1e6;
 const pacedBytes = 16 * 1024;
@@ -31,14 +31,16 @@ try {
   const large = produceRequests(topic, batchOf(128 * 1024));
   const startMs = performance.now();
   for (let sent = 0; sent < missedBytes; sent += 100 * 128 * 1024)
-    await keepUnderWay({ ...large, send: () => sendMany(large, 12) }, 8, 1);
+    await keepInFlight({ ...large, send: () => sendMany(large, 12) }, 8, 1);
   console.log(`missed ${(missedBytes / 1e6).toFixed(0)} MB in ${((performance.now() - startMs) / 1000).toFixed(0)} s`);
   large.close();
   const before = await steady(paced, () => false, beforeMs);
-  const said = 'became a follower of a partition';
-  const saidBefore = away.countLogLines(said);
+  const followerMessage = 'became a follower of a partition';
+  const linesBefore = away.countLogLines(followerMessage);
   away.start();
-  await quorum.until('it follows', () => Promise.resolve(away.countLogLines(said) > saidBefore || undefined));
+  await quorum.until('it follows', () =>
+    Promise.resolve(away.countLogLines(followerMessage) > linesBefore || undefined),
+  );
   const beganMs = performance.now();
   let isBack = false;
   const watching = (async (): Promise<void> => {
@@ -97,10 +99,10 @@ async function makeTopic(
   });
   const topic = { topicId: places.topicId, channel: (): Channel => network.channel(leader) };
   // A restarted broker first uses the metadata from the time before its stop.
-  const steadfast = new RecordPartitions([leader], name);
+  const atLeader = new RecordPartitions([leader], name);
   const inSync = async (): Promise<number | undefined> => {
-    await steadfast.refresh();
-    return steadfast.partitions[0]?.inSync;
+    await atLeader.refresh();
+    return atLeader.partitions[0]?.inSync;
   };
   return { topic, leader, inSync };
 }

@@ -33,7 +33,7 @@ const client = await OdradekClient.connect(ports, { brokers: [sendingEndpoint] }
 const texts = topic(sentTopic, { value: string() });
 let looked = 0;
 
-const ways: Readonly<Record<string, () => Promise<unknown> | void>> = {
+const variants: Readonly<Record<string, () => Promise<unknown> | void>> = {
   'a cursor over the bytes': () => {
     for (const batch of batches) {
       const header = new BatchHeader(batch);
@@ -77,9 +77,9 @@ const ways: Readonly<Record<string, () => Promise<unknown> | void>> = {
 
 const best = new Map<string, number>();
 for (let round = 0; round < rounds; round += 1)
-  for (const [name, way] of Object.entries(ways)) {
+  for (const [name, variant] of Object.entries(variants)) {
     const before = process.cpuUsage();
-    await way();
+    await variant();
     const { user, system } = process.cpuUsage(before);
     best.set(name, Math.min(best.get(name) ?? Infinity, ((user + system) * 1000) / recordCount));
   }

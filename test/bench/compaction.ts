@@ -69,9 +69,9 @@ async function manyKeys(): Promise<void> {
     console.log(
       `  ${passes} passes, ${(readBytes / 1e9).toFixed(1)} GB gone through, memory grew by ${(memoryBytes / mebibyte).toFixed(0)} MiB at most`,
     );
-    tellCost('a plain copy of the files', copied, before);
-    tellCost('compaction, per GB of the log', cost, before);
-    tellCost('compaction, per GB gone through', cost, readBytes);
+    printCost('a plain copy of the files', copied, before);
+    printCost('compaction, per GB of the log', cost, before);
+    printCost('compaction, per GB gone through', cost, readBytes);
     await target.end();
   } finally {
     await fs.rm(root, { recursive: true, force: true });
@@ -91,7 +91,7 @@ async function measured<Value extends object | void>(act: () => Promise<Value>):
   return { ...value, seconds: (performance.now() - startMs) / 1000, processorSeconds: (user + system) / 1e6 };
 }
 
-function tellCost(what: string, { seconds, processorSeconds }: Cost, bytes: number): void {
+function printCost(what: string, { seconds, processorSeconds }: Cost, bytes: number): void {
   const perGigabyte = (value: number): string => (value / (bytes / 1e9)).toFixed(2).padStart(6);
   console.log(`  ${what.padEnd(34)} ${perGigabyte(seconds)} s/GB, ${perGigabyte(processorSeconds)} s of a processor`);
 }

@@ -94,14 +94,14 @@ async function findCoordinator(places: RecordPartitions, group: GroupId, at: num
 }
 
 async function countOffsets(places: RecordPartitions, group: GroupId, at: number): Promise<number | undefined> {
-  const told = await places.call(cycleThrough(places.endpoints, at), {
+  const committed = await places.call(cycleThrough(places.endpoints, at), {
     method: 'odradek.v1.GroupService/FetchOffsets',
     request: { group, topics: [] },
     requestCodec: fetchOffsetsRequestCodec,
     replyCodec: fetchOffsetsResponseCodec,
     deadlineMs: 5_000,
   });
-  return told.ok ? told.value.length : undefined;
+  return committed.ok ? committed.value.length : undefined;
 }
 
 /** Returns the time from the election of the new leader to the first response that needs all groups. */

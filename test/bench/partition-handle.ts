@@ -34,7 +34,7 @@ import { storedBatch } from '../../src/storage/segment/batch.ts';
 
 const kibibyte = 1024;
 const batchSizes = [64 * kibibyte, 256 * kibibyte];
-const underWayBytes = 2048 * kibibyte;
+const inFlightBytes = 2048 * kibibyte;
 const turnBytes = 64 * 1024 * kibibyte;
 const turns = 5;
 const recordBytes = 1000;
@@ -103,7 +103,7 @@ async function openLog(): Promise<Target> {
   };
 }
 
-async function openDoor(): Promise<Target> {
+async function openPartitionHandle(): Promise<Target> {
   const opened = await ReplicaDriver.open({
     key: { topicId: topicId('ab'.repeat(16)), partition: 0 },
     brokerId: brokerId(1),
@@ -177,25 +177,25 @@ function at(values: readonly number[], fraction: number): number {
 
 async function compare(sizeBytes: number): Promise<string> {
   const template = batchOf(sizeBytes);
-  const batches = Array.from({ length: underWayBytes / sizeBytes }, () => Uint8Array.from(template));
-  const seen: { readonly log: number; readonly door: number }[] = [];
+  const batches = Array.from({ length: inFlightBytes / sizeBytes }, () => Uint8Array.from(template));
+  const seen: { readonly log: number; readonly partitionHandle: number }[] = [];
   // The first turn is a warm-up for both targets.
   for (let turn = 0; turn <= turns; turn += 1) {
     const log = await throughput(await openLog(), batches);
-    const partitionHandle = await throughput(await openDoor(), batches);
-    if (turn > 0) seen.push({ log, door: partitionHandle });
+    const partitionHandle = await throughput(await openPartitionHandle(), batches);
+    if (turn > 0) seen.push({ log, partitionHandle });
     for (const folder of await fs.readdir(root)) await fs.rm(join(root, folder), { recursive: true, force: true });
   }
-  const median = (pick: (one: { log: number; door: number }) => number): number => at(seen.map(pick), 0.5);
+  const median = (pick: (one: { log: number; partitionHandle: number }) => number): number => at(seen.map(pick), 0.5);
   return [
     String(sizeBytes / kibibyte).padStart(9),
     median(({ log }) => log)
       .toFixed(0)
       .padStart(9),
-    median(({ door: partitionHandle }) => partitionHandle)
+    median(({ partitionHandle }) => partitionHandle)
       .toFixed(0)
       .padStart(10),
-    median(({ log, door: partitionHandle }) => partitionHandle / log)
+    median(({ log, partitionHandle }) => partitionHandle / log)
       .toFixed(2)
       .padStart(6),
   ].join(' ');

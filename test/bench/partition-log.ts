@@ -19,7 +19,7 @@ import { at, median } from './percentile.ts';
 
 const kibibyte = 1024;
 const mebibyte = 1024 * kibibyte;
-const underWayBytes = 4 * mebibyte;
+const inFlightBytes = 4 * mebibyte;
 const turnBytes = 192 * mebibyte;
 const turns = 11;
 const timeMs = 1_700_000_000_000;
@@ -76,7 +76,7 @@ async function megabytesPerSecond(target: AppendTarget, sizeBytes: number): Prom
 }
 
 async function appendAll(target: AppendTarget, sizeBytes: number, totalBytes: number): Promise<void> {
-  const writers = Math.max(1, underWayBytes / sizeBytes);
+  const writers = Math.max(1, inFlightBytes / sizeBytes);
   await appendFrom(target, {
     writers,
     batches: Math.ceil(totalBytes / sizeBytes),

@@ -34,7 +34,7 @@ export interface Flow {
   readonly latenciesMs: readonly number[];
 }
 
-export async function keepUnderWay(requests: Requests, count: number, lastsMs: number): Promise<Flow> {
+export async function keepInFlight(requests: Requests, count: number, lastsMs: number): Promise<Flow> {
   const latenciesMs: number[] = [];
   const startMs = performance.now();
   const worker = async (): Promise<void> => {

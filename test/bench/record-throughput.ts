@@ -23,7 +23,7 @@ import { BenchDisk, RawTarget } from './log-targets.ts';
 import {
   deliveryMs,
   fetchAll,
-  keepUnderWay,
+  keepInFlight,
   produceRequests,
   rawRequests,
   type BenchTopic,
@@ -32,11 +32,11 @@ import {
 import { at } from './percentile.ts';
 
 const batchBytes = 128 * 1024;
-const underWay = 8;
+const inFlight = 8;
 const lastsMs = 5_000;
 const warmUpMs = 2_000;
 /** A few seconds with large batches have few batches, so small batches run first to get the code compiled. */
-const small = { batchBytes: 4 * 1024, underWay: 64, lastsMs: 5_000 };
+const small = { batchBytes: 4 * 1024, inFlight: 64, lastsMs: 5_000 };
 const deliveryRounds = 1_000;
 const recordSizes = [100, 1000];
 const network = clientNetwork();
@@ -72,18 +72,18 @@ async function throughBrokers(replicas: number, recordBytes: number, stream: Flo
   const topic = await makeTopic(`rf${replicas}-${recordBytes}`, replicas);
   const { ownedBytes, records } = batchOf(batchBytes, recordBytes);
   const recordsPerMegabyte = records / (ownedBytes.length / 1e6);
-  const heating = produceRequests(topic, batchOf(small.batchBytes, recordBytes).ownedBytes);
-  await keepUnderWay(heating, small.underWay, small.lastsMs);
-  heating.close();
+  const warmUp = produceRequests(topic, batchOf(small.batchBytes, recordBytes).ownedBytes);
+  await keepInFlight(warmUp, small.inFlight, small.lastsMs);
+  warmUp.close();
   const produced = await flowOf(produceRequests(topic, ownedBytes));
   row(`produced, RF ${replicas}, records of ${recordBytes} B`, produced, { stream, disk, recordsPerMegabyte });
   const fetched = await fetchAll(topic);
   row(`read from the start, RF ${replicas}, ${recordBytes} B`, fetched, { stream, recordsPerMegabyte });
 }
 
-async function flowOf(requests: Parameters<typeof keepUnderWay>[0]): Promise<Flow> {
-  await keepUnderWay(requests, underWay, warmUpMs);
-  const flow = await keepUnderWay(requests, underWay, lastsMs);
+async function flowOf(requests: Parameters<typeof keepInFlight>[0]): Promise<Flow> {
+  await keepInFlight(requests, inFlight, warmUpMs);
+  const flow = await keepInFlight(requests, inFlight, lastsMs);
   requests.close();
   return flow;
 }
@@ -91,9 +91,9 @@ async function flowOf(requests: Parameters<typeof keepUnderWay>[0]): Promise<Flo
 async function rawDisk(): Promise<Flow> {
   const target = await RawTarget.open(new BenchDisk(folder), { isFlushed: true });
   const bytes = batchOf(batchBytes, 100).ownedBytes;
-  const flow = await keepUnderWay(
+  const flow = await keepInFlight(
     { bytes: bytes.length, send: () => target.append(bytes), close() {} },
-    underWay,
+    inFlight,
     lastsMs,
   );
   await target.end();

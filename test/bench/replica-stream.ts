@@ -127,9 +127,11 @@ class Bench {
   }
 
   counts(): Promise<Counts> {
-    const told = new Promise<Counts>((resolve) => this.#child.once('message', (counts) => resolve(counts as Counts)));
+    const reported = new Promise<Counts>((resolve) =>
+      this.#child.once('message', (counts) => resolve(counts as Counts)),
+    );
     this.#child.send('count');
-    return told;
+    return reported;
   }
 
   /**

@@ -92,24 +92,28 @@ function round(
 ): Promise<Round> {
   return new Promise((resolve, reject) => {
     const startMs = performance.now();
-    const told: { by?: ReturnType<typeof talk> } = {};
+    const conversation: { handlers?: ReturnType<typeof talk> } = {};
     const stream: OpenedStream = channel.open(
       method,
       { deadlineMs: undefined, headers: { 'piece-bytes': String(pieceBytes) } },
       {
         onMessage(message) {
           stream.release(message.length);
-          told.by?.onMessage?.(message);
+          conversation.handlers?.onMessage?.(message);
         },
-        onCredit: () => told.by?.onCredit?.(),
+        onCredit: () => conversation.handlers?.onCredit?.(),
         onEnd() {},
         onClose(status) {
           if (status.name !== 'ok') reject(new Error(status.message));
-          else resolve({ messages: told.by?.messages() ?? 0, seconds: (performance.now() - startMs) / 1000 });
+          else
+            resolve({
+              messages: conversation.handlers?.messages() ?? 0,
+              seconds: (performance.now() - startMs) / 1000,
+            });
         },
       },
     );
-    told.by = talk(stream);
+    conversation.handlers = talk(stream);
   });
 }
 
@@ -143,7 +147,7 @@ function toCaller(channel: Channel, pieceBytes: number): Promise<Round> {
   }));
 }
 
-function thereAndBack(channel: Channel, pieceBytes: number): Promise<Round> {
+function roundTrips(channel: Channel, pieceBytes: number): Promise<Round> {
   return round(channel, { method: 'bench.Stream/Echo', pieceBytes }, (stream) => {
     let messages = 0;
     const piece = new Uint8Array(pieceBytes);
@@ -235,7 +239,7 @@ async function call(endpoint: string, plainPort: number): Promise<void> {
   print('64 KiB listener -> caller', await median(channel, () => toCaller(channel, large)), gigabytes);
   print('100 B  caller -> listener', await median(channel, () => toListener(channel, small)), thousands);
   print('100 B  listener -> caller', await median(channel, () => toCaller(channel, small)), thousands);
-  print('100 B  there and back', await median(channel, () => thereAndBack(channel, small)), microseconds);
+  print('100 B  there and back', await median(channel, () => roundTrips(channel, small)), microseconds);
   print('64 KiB over a plain socket', await median(channel, () => overPlainSocket(plainPort, large)), gigabytes);
   channel.close();
 }

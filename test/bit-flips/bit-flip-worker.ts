@@ -32,9 +32,9 @@ async function judge(flip: BitFlip): Promise<{ readonly outcome: FlipOutcome; re
   // The second start must reject the same damage as the first start, or have the same state.
   const second = await tryOpen(root);
   if (first.type === 'refused') {
-    const saysWhatToDo = first.message.includes('again with an empty directory');
+    const hasAdvice = first.message.includes('again with an empty directory');
     const isSteady = second.type === 'refused' || second.fingerprint === template.fingerprint;
-    return { outcome: saysWhatToDo && isSteady ? 'refused' : 'wrong', message: first.message };
+    return { outcome: hasAdvice && isSteady ? 'refused' : 'wrong', message: first.message };
   }
   if (first.fingerprint !== template.fingerprint) return { outcome: 'wrong', message: first.fingerprint };
   if (second.type === 'refused' || second.fingerprint !== template.fingerprint)

@@ -48,10 +48,10 @@ export class BackgroundClients {
     return `${handled} of them processed by a group; ${this.#topicsMade} topics created and deleted`;
   }
 
-  #begin(who: string, work: Promise<void>): void {
+  #begin(clientName: string, work: Promise<void>): void {
     this.#work.push(
       work.catch((problem: unknown) => {
-        if (!this.#isOver) this.#problems.push(`${who} received an error: ${String(problem)}`);
+        if (!this.#isOver) this.#problems.push(`${clientName} received an error: ${String(problem)}`);
       }),
     );
   }

@@ -15,7 +15,7 @@ import { runRecordsDuring } from './record-workload.ts';
 const noticedMsMax = 30_000;
 const lookMs = 100;
 const bitsMax = 4;
-const mended = 'repaired a damaged part of a log from another replica';
+const repairedMessage = 'repaired a damaged part of a log from another replica';
 
 export function runDiskCorruption(options: FaultWorkloadOptions): Promise<readonly string[]> {
   const settings = ['broker.scrub_rate=64MiB', 'broker.scrub_interval=1s'];
@@ -28,7 +28,7 @@ async function rotOnce(
 ): Promise<number> {
   const victim = quorum.brokers[random.integerBelow(quorum.brokers.length)]?.process;
   assert(victim !== undefined, 'there are brokers');
-  const before = victim.countLogLines(mended);
+  const before = victim.countLogLines(repairedMessage);
   const writable = untilWritable();
   const atMs = timeline.nowMs;
   const bits = 1 + random.integerBelow(bitsMax);
@@ -43,13 +43,13 @@ async function rotOnce(
     victim.start();
   } else victim.resume();
   const tookMs = await writable;
-  while (victim.countLogLines(mended) === before && timeline.nowMs - atMs < noticedMsMax) await delay(lookMs);
-  const mendedMs = timeline.nowMs - atMs;
-  if (mendedMs >= noticedMsMax) problems.push(`flipped bits in ${file} were not repaired within ${noticedMsMax} ms`);
-  timeline.sayAt(
+  while (victim.countLogLines(repairedMessage) === before && timeline.nowMs - atMs < noticedMsMax) await delay(lookMs);
+  const repairedMs = timeline.nowMs - atMs;
+  if (repairedMs >= noticedMsMax) problems.push(`flipped bits in ${file} were not repaired within ${noticedMsMax} ms`);
+  timeline.printAt(
     atMs,
     `fault ${String(fault).padStart(2)}: ${bits} bits of broker ${victim.voterId}${isDown ? ', which was stopped,' : ''} flipped in ${file}; ` +
-      `repaired after ${mendedMs.toFixed(0)} ms, writable after ${tookMs.toFixed(0)} ms`,
+      `repaired after ${repairedMs.toFixed(0)} ms, writable after ${tookMs.toFixed(0)} ms`,
   );
   return tookMs;
 }

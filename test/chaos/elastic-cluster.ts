@@ -53,14 +53,14 @@ export interface ElasticOptions extends Omit<FaultWorkloadOptions, 'faults'> {
 }
 
 export async function runElasticCluster(options: ElasticOptions): Promise<readonly string[]> {
-  const { runs, say } = options;
+  const { runs, print } = options;
   const run = new ElasticRun(options);
-  const strike = (fault: OneFault, problems: string[]): Promise<number> => run.perform(fault, problems);
+  const injectFault = (fault: OneFault, problems: string[]): Promise<number> => run.perform(fault, problems);
   const faults = 2 * runs + 1;
-  const problems = await runRecordsDuring(strike, { ...options, faults, producerPauseMs }, nodes);
+  const problems = await runRecordsDuring(injectFault, { ...options, faults, producerPauseMs }, nodes);
   const goals = run.judge(problems);
-  say('');
-  for (const { isReached, text } of goals) say(`${isReached ? 'reached' : 'MISSED '}  ${text}`);
+  print('');
+  for (const { isReached, text } of goals) print(`${isReached ? 'reached' : 'MISSED '}  ${text}`);
   return [...problems, ...goals.flatMap(({ isReached, text }) => (isReached ? [] : [`missed goal: ${text}`]))];
 }
 
@@ -143,7 +143,7 @@ class ElasticRun {
     const { quorum } = fault;
     const quiet = await load.measureFor(this.#options.quietMs);
     this.#quiet.push(quiet);
-    fault.timeline.say(`p99 latency of producers before the moves: ${latencyText(quiet)}`);
+    fault.timeline.print(`p99 latency of producers before the moves: ${latencyText(quiet)}`);
     const joined: QuorumMember[] = [];
     for (let count = 0; count < joiningCount; count += 1) joined.push(await quorum.joinBroker());
     this.#joined = joined;
@@ -155,7 +155,7 @@ class ElasticRun {
     await this.#measure(fault, plan, load, () => operator.run('partition', 'balance'));
     const balanced = await load.measureFor(this.#options.quietMs);
     this.#balanced.push(balanced);
-    fault.timeline.say(`p99 latency of producers after the moves: ${latencyText(balanced)}`);
+    fault.timeline.print(`p99 latency of producers after the moves: ${latencyText(balanced)}`);
   }
 
   async #shrink(fault: OneFault, operator: Operator, load: HalfLoad): Promise<void> {
@@ -188,11 +188,11 @@ class ElasticRun {
       await move();
       const duration = { ...plan, tookMs: timeline.nowMs - startMs };
       this.#durations.push(duration);
-      timeline.say(textOf(duration));
+      timeline.print(textOf(duration));
     });
     this.#moving.push(moving);
     const pieces = moving.piecesP99Ms.map((p99Ms) => p99Ms.toFixed(0)).join(', ');
-    timeline.say(`p99 latency of producers during the moves: ${latencyText(moving)}; in each piece: ${pieces} ms`);
+    timeline.print(`p99 latency of producers during the moves: ${latencyText(moving)}; in each piece: ${pieces} ms`);
   }
 }
 

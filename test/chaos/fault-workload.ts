@@ -27,21 +27,21 @@ export interface FaultWorkloadOptions {
   readonly producerPauseMs?: number;
   /** If a record is acknowledged later than this time after its start, the run fails. */
   readonly slowestMsMax?: number;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
 }
 
-interface WriteStormOptions extends FaultWorkloadOptions {
+interface WriteWorkloadOptions extends FaultWorkloadOptions {
   readonly writesMin: number;
 }
 
 /** Returns the problems that the run found. The result is empty if all checks passed. */
-export function runFaultWorkload(options: WriteStormOptions): Promise<readonly string[]> {
-  return onFreshQuorum(options.say, (quorum) => stormOn(quorum, options));
+export function runFaultWorkload(options: WriteWorkloadOptions): Promise<readonly string[]> {
+  return onFreshQuorum(options.print, (quorum) => runOn(quorum, options));
 }
 
-async function stormOn(quorum: LocalQuorum, options: WriteStormOptions): Promise<readonly string[]> {
-  const { random, writesMin, durationMs, faults, say } = options;
-  const timeline = new Timeline(say);
+async function runOn(quorum: LocalQuorum, options: WriteWorkloadOptions): Promise<readonly string[]> {
+  const { random, writesMin, durationMs, faults, print } = options;
+  const timeline = new Timeline(print);
   const problems: string[] = [];
   const writer = new RetryingWriter(await quorum.clusterId(), () => quorum.members.map(({ calls }) => calls));
   const everyMs = Math.floor(durationMs / writesMin);
@@ -57,17 +57,17 @@ async function stormOn(quorum: LocalQuorum, options: WriteStormOptions): Promise
   while (writes.answeredCount < writesMin) await delay(everyMs);
   await writes.stop();
   const lastedMs = timeline.nowMs;
-  timeline.say('all faults are over; kill -9 of all voters, and restart from disk');
+  timeline.print('all faults are over; kill -9 of all voters, and restart from disk');
   const audit = await checkAfterRestart({ quorum, writer, ledger: writes.ledger });
   problems.push(...audit.problems);
   writableMs.sort((left, right) => left - right);
-  say('');
-  say(
+  print('');
+  print(
     `${writes.answeredCount} writes answered in ${(lastedMs / 1000).toFixed(1)} s, ${writes.retried} of them after a retry`,
   );
-  say(`${faults} faults; writable again after ${describeTimes(writableMs)}`);
-  for (const line of describeFinalCheck(audit)) say(line);
-  say(timeline.describeMachine());
+  print(`${faults} faults; writable again after ${describeTimes(writableMs)}`);
+  for (const line of describeFinalCheck(audit)) print(line);
+  print(timeline.describeMachine());
   return problems;
 }
 
@@ -100,7 +100,7 @@ export async function oneFault({ fault, quorum, untilWritable, random, timeline 
   await untilBack(quorum, victim);
   const backMs = timeline.nowMs - atMs;
   const [leaderAfter, termAfter] = await leaderOf(quorum);
-  timeline.sayAt(
+  timeline.printAt(
     atMs,
     `fault ${String(fault).padStart(2)}: ${isKill ? 'kill -9' : 'SIGSTOP'} of voter ${voterId}, ${role.padEnd(8)} ` +
       `for ${String(outageMs).padStart(4)} ms; writable after ${tookMs.toFixed(0).padStart(4)} ms, ` +

@@ -34,7 +34,7 @@ async function fillOne({ fault, quorum, untilWritable, random, timeline }: OneFa
   const hasEnded = !victim.isRunning;
   if (hasEnded) victim.start();
   const times = `${hasEnded ? 'it stopped and was restarted; ' : ''}all partitions accepted records within ${tookMs.toFixed(0)} ms`;
-  timeline.sayAt(atMs, `fault ${String(fault).padStart(2)}: the disk of node ${victim.voterId} was full; ${times}`);
+  timeline.printAt(atMs, `fault ${String(fault).padStart(2)}: the disk of node ${victim.voterId} was full; ${times}`);
   return tookMs;
 }
 

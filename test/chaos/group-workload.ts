@@ -54,20 +54,20 @@ export async function runGroupWorkload(options: FaultWorkloadOptions): Promise<r
       .topics.create(topic, { partitions, replicationFactor: 3, ifNotExists: true })
       .catch(() => undefined),
   );
-  const storm = new GroupStorm({ ...options, client, quorum });
-  const problems = await storm.run();
+  const workload = new GroupWorkload({ ...options, client, quorum });
+  const problems = await workload.run();
   await client.close();
   await quorum.end({ keepData: problems.length > 0 });
   return problems;
 }
 
-interface StormParts extends FaultWorkloadOptions {
+interface GroupWorkloadParts extends FaultWorkloadOptions {
   readonly client: OdradekClient;
   readonly quorum: LocalQuorum;
 }
 
-class GroupStorm {
-  readonly #has: StormParts;
+class GroupWorkload {
+  readonly #has: GroupWorkloadParts;
   readonly #timeline: Timeline;
   readonly #tally = new GroupCheck(partitions);
   readonly #places: RecordPartitions;
@@ -75,9 +75,9 @@ class GroupStorm {
   #joined = 0;
   #coordinatorKills = 0;
 
-  constructor(has: StormParts) {
+  constructor(has: GroupWorkloadParts) {
     this.#has = has;
-    this.#timeline = new Timeline(has.say);
+    this.#timeline = new Timeline(has.print);
     this.#places = new RecordPartitions(has.quorum.members.map(({ process: each }) => each.addresses.api));
   }
 
@@ -92,9 +92,9 @@ class GroupStorm {
     const endMs = this.#timeline.nowMs + drainMsMax;
     while (this.#tally.count < written && this.#timeline.nowMs < endMs) await delay(100);
     const missing = written - this.#tally.count;
-    this.#timeline.say(`${this.#joined} members in turn, ${this.#coordinatorKills} coordinators killed`);
-    this.#has.say(this.#timeline.describeMachine());
-    for (const line of this.#tally.describe()) this.#has.say(line);
+    this.#timeline.print(`${this.#joined} members in turn, ${this.#coordinatorKills} coordinators killed`);
+    this.#has.print(this.#timeline.describeMachine());
+    for (const line of this.#tally.describe()) this.#has.print(line);
     for (const member of members) member.kill(this.#timeline.nowMs);
     this.#places.close();
     return [...(missing > 0 ? [`${missing} of ${written} records were never processed`] : []), ...this.#tally.problems];

@@ -16,12 +16,12 @@ const inFlightMax = 16;
 const stallMsMax = 2000;
 
 /** Returns the problems that the run found. The result is empty if all checks passed. */
-export function runVoterChanges(say: (line: string) => void): Promise<readonly string[]> {
-  return onFreshQuorum(say, (quorum) => growAndShrink(quorum, say));
+export function runVoterChanges(print: (line: string) => void): Promise<readonly string[]> {
+  return onFreshQuorum(print, (quorum) => growAndShrink(quorum, print));
 }
 
-async function growAndShrink(quorum: LocalQuorum, say: (line: string) => void): Promise<readonly string[]> {
-  const timeline = new Timeline(say);
+async function growAndShrink(quorum: LocalQuorum, print: (line: string) => void): Promise<readonly string[]> {
+  const timeline = new Timeline(print);
   const problems: string[] = [];
   const running = (): readonly QuorumMember[] => quorum.members.filter(({ process: each }) => each.isRunning);
   const writer = new RetryingWriter(await quorum.clusterId(), () => running().map(({ calls }) => calls));
@@ -32,7 +32,7 @@ async function growAndShrink(quorum: LocalQuorum, say: (line: string) => void): 
     if (reply === undefined) throw new Error('a quorum has voters');
     const voters = votersOf(reply).join(', ');
     const facts = `voters ${voters}; voter ${reply.leaderId} leads term ${reply.term}; ${writes.answeredCount} writes`;
-    timeline.say(`${what}: ${facts}`);
+    timeline.print(`${what}: ${facts}`);
   };
   await report('founded');
   for (let count = 0; count < 2; count += 1) {
@@ -54,12 +54,12 @@ async function growAndShrink(quorum: LocalQuorum, say: (line: string) => void): 
   const left = running().map(({ process: each }) => Number(each.voterId));
   if (voters.join() !== left.join())
     problems.push(`the quorum lists the voters ${voters.join()} instead of ${left.join()}`);
-  say('');
-  say(
+  print('');
+  print(
     `${writes.answeredCount} writes answered, ${writes.retried} of them after a retry; the slowest took ${writes.longestMs.toFixed(0)} ms`,
   );
-  for (const line of describeFinalCheck(audit)) say(line);
-  say(timeline.describeMachine());
+  for (const line of describeFinalCheck(audit)) print(line);
+  print(timeline.describeMachine());
   return problems;
 }
 

@@ -62,7 +62,7 @@ export class HalfLoad {
     });
     const recordsPerSecond = Math.max(1, Math.floor(averageRate(full) / 2));
     const megabytes = (recordsPerSecond * recordBytes) / 1e6;
-    timeline.say(`half of the maximum write rate: ${recordsPerSecond} records/s, ${megabytes.toFixed(1)} MB/s`);
+    timeline.print(`half of the maximum write rate: ${recordsPerSecond} records/s, ${megabytes.toFixed(1)} MB/s`);
     return new HalfLoad(processes, endpoints, recordsPerSecond);
   }
 

@@ -12,12 +12,12 @@ export const earlierCommit = '3d36b79';
 /** The package of the earlier commit has this version, because commands compare the versions of the nodes. */
 export const earlierVersion = '0.0.1';
 
-type Say = (line: string) => void;
+type Print = (line: string) => void;
 
 /** Returns the absolute path of `main.js` in the installed package of the earlier commit. */
-export function installEarlierRelease(commit: string, say: Say): string {
+export function installEarlierRelease(commit: string, print: Print): string {
   const name = git('rev-parse', '--verify', `${commit}^{commit}`).trim();
-  return installOnce(name, say, (folder) => {
+  return installOnce(name, print, (folder) => {
     const sources = join(folder, 'sources');
     mkdirSync(sources);
     const archive = join(folder, 'sources.tar');
@@ -32,18 +32,18 @@ export function installEarlierRelease(commit: string, say: Say): string {
 }
 
 /** Returns the absolute path of `main.js` in the installed package of the current sources. */
-export function installPresentRelease(say: Say): string {
-  return installOnce(hashOfSources(), say, () => {
+export function installPresentRelease(print: Print): string {
+  return installOnce(hashOfSources(), print, () => {
     make(root, 'build');
     return root;
   });
 }
 
 /** `build` receives a folder for temporary files, and returns the folder of the built sources. */
-function installOnce(name: string, say: Say, build: (folder: string) => string): string {
+function installOnce(name: string, print: Print, build: (folder: string) => string): string {
   const target = join(root, 'build/installed', name);
   if (!existsSync(target)) {
-    say(`building the package of ${name.slice(0, 10)}, once`);
+    print(`building the package of ${name.slice(0, 10)}, once`);
     const folder = `${target}.${process.pid}`;
     mkdirSync(folder, { recursive: true });
     const sources = build(folder);

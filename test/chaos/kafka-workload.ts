@@ -110,7 +110,7 @@ interface KafkaGroup {
 /** `classes` is the class path of Apache Kafka. */
 export function runKafkaWorkload(classes: string, options: FaultWorkloadOptions): Promise<readonly string[]> {
   const nodes = { roles: 'quorum,broker', kafka: true };
-  return onFreshQuorum(options.say, (quorum) => new KafkaWorkload(classes, quorum, options).run(), nodes);
+  return onFreshQuorum(options.print, (quorum) => new KafkaWorkload(classes, quorum, options).run(), nodes);
 }
 
 class KafkaWorkload {
@@ -137,7 +137,7 @@ class KafkaWorkload {
     this.#classes = classes;
     this.#quorum = quorum;
     this.#options = options;
-    this.#timeline = new Timeline(options.say);
+    this.#timeline = new Timeline(options.print);
     process.once('exit', () => this.#programs.forEach((each) => each.kill()));
   }
 
@@ -151,7 +151,7 @@ class KafkaWorkload {
   }
 
   async #runPrograms(): Promise<readonly string[]> {
-    const { say } = this.#options;
+    const { print } = this.#options;
     const producer = this.#startProducer();
     for (const group of this.#groups)
       for (let at = 0; at < membersPerGroup; at += 1) group.members.push(this.#join(group));
@@ -164,11 +164,11 @@ class KafkaWorkload {
     await changes;
     if (!(await producer.close())) this.#problems.push('the producer did not end');
     this.#isInputComplete = true;
-    this.#timeline.say('all faults are over, and the producer has ended');
+    this.#timeline.print('all faults are over, and the producer has ended');
     for (const group of this.#groups) await this.#checkGroup(group);
     if ((await Promise.race([Promise.all(copies), delay(drainMsMax, 'late', { ref: false })])) === 'late')
       this.#problems.push('a copier did not end');
-    this.#timeline.say('kill -9 of all nodes, restart from disk, and read all records');
+    this.#timeline.print('kill -9 of all nodes, restart from disk, and read all records');
     await Promise.all(this.#quorum.members.map(({ process: each }) => each.kill()));
     for (const { process: each } of this.#quorum.members) each.start();
     await this.#quorum.waitForLeader();
@@ -178,17 +178,17 @@ class KafkaWorkload {
     for (const partition of copiedPartitions)
       for (const problem of checkCopy(logs[partition] ?? [], copied[partition] ?? []))
         this.#problems.push(`partition ${partition}: ${problem}`);
-    say('');
-    say(
+    print('');
+    print(
       `${this.#acknowledged.length} records acknowledged, ${this.#unacknowledged} with an error, ` +
         `${logs.reduce((sum, log) => sum + log.length, 0)} in the logs; ${this.#membersStarted} members of two groups`,
     );
     for (const { protocol, deliveries } of this.#groups)
-      say(`group with the ${protocol} protocol: ${deliveries.count} records received, ${deliveries.repeated} twice`);
-    say(`${this.#copiersStarted} copiers with transactions for ${copiedPartitions.length} partitions`);
+      print(`group with the ${protocol} protocol: ${deliveries.count} records received, ${deliveries.repeated} twice`);
+    print(`${this.#copiersStarted} copiers with transactions for ${copiedPartitions.length} partitions`);
     writableMs.sort((left, right) => left - right);
-    say(`${writableMs.length} faults; all partitions writable again after ${describeTimes(writableMs)}`);
-    say(this.#timeline.describeMachine());
+    print(`${writableMs.length} faults; all partitions writable again after ${describeTimes(writableMs)}`);
+    print(this.#timeline.describeMachine());
     return [...this.#problems, ...this.#findFailures()];
   }
 

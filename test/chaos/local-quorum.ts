@@ -276,7 +276,7 @@ function kafkaEndpointOf({ api }: VoterAddresses): string {
  * quorum.
  */
 export async function onFreshQuorum(
-  say: (line: string) => void,
+  print: (line: string) => void,
   body: (quorum: LocalQuorum) => Promise<readonly string[]>,
   options: QuorumOptions = {},
 ): Promise<readonly string[]> {
@@ -288,6 +288,6 @@ export async function onFreshQuorum(
     return problems;
   } finally {
     await quorum.end({ keepData });
-    if (keepData) say(`data and logs are kept in ${quorum.folder}`);
+    if (keepData) print(`data and logs are kept in ${quorum.folder}`);
   }
 }

@@ -51,7 +51,7 @@ const spareMs = 300_000;
 const pausesPerMinute = 6;
 const replaceMsPerGigabyte = 600_000;
 
-const say = (line: string): void => void process.stdout.write(`${line}\n`);
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
 const kinds: Readonly<Record<string, () => Promise<readonly string[]>>> = {
   storm,
   topics,
@@ -70,27 +70,27 @@ const kinds: Readonly<Record<string, () => Promise<readonly string[]>>> = {
   replace,
   elastic,
   grow,
-  calm,
+  shortPauses,
 };
 
 const kind = process.env['KIND'] || 'storm';
 const run = kinds[kind];
 if (run === undefined) {
-  say(`there is no KIND=${kind}; the kinds are: ${Object.keys(kinds).join(', ')}`);
+  print(`there is no KIND=${kind}; the kinds are: ${Object.keys(kinds).join(', ')}`);
   process.exit(2);
 }
 const problems = await run();
-for (const problem of problems.slice(0, 20)) say(`BROKEN: ${problem}`);
-say(problems.length === 0 ? 'All checks passed.' : `${problems.length} checks failed.`);
+for (const problem of problems.slice(0, 20)) print(`BROKEN: ${problem}`);
+print(problems.length === 0 ? 'All checks passed.' : `${problems.length} checks failed.`);
 process.exit(problems.length === 0 ? 0 : 1);
 
 function storm(): Promise<readonly string[]> {
   const seed = numberFrom('SEED', Date.now() % 1_000_000);
   const durationMs = 1000 * numberFrom('SECONDS', 66);
   const [writesMin, faults] = [numberFrom('WRITES', 500), numberFrom('FAULTS', 22)];
-  say(`seed ${seed}: at least ${writesMin} writes over ${durationMs / 1000} s, ${faults} faults`);
+  print(`seed ${seed}: at least ${writesMin} writes over ${durationMs / 1000} s, ${faults} faults`);
   endAfter(durationMs + spareMs);
-  return runFaultWorkload({ random: new SimulatedRandom(seed), writesMin, durationMs, faults, say });
+  return runFaultWorkload({ random: new SimulatedRandom(seed), writesMin, durationMs, faults, print });
 }
 
 function topics(): Promise<readonly string[]> {
@@ -119,15 +119,15 @@ async function streams(): Promise<readonly string[]> {
 
 function requireJava(classes: string | undefined): string {
   if (classes !== undefined) return classes;
-  say('skipped: install a JDK of Java 17 or later, and Maven');
+  print('skipped: install a JDK of Java 17 or later, and Maven');
   return process.exit(0);
 }
 
 function churn(): Promise<readonly string[]> {
   const durationMs = 1000 * numberFrom('SECONDS', 120);
-  say(`topics of one name for ${durationMs / 1000} s`);
+  print(`topics of one name for ${durationMs / 1000} s`);
   endAfter(durationMs + spareMs);
-  return runTopicChurn({ durationMs, say });
+  return runTopicChurn({ durationMs, print });
 }
 
 function rot(): Promise<readonly string[]> {
@@ -137,10 +137,10 @@ function rot(): Promise<readonly string[]> {
 function quiet(): Promise<readonly string[]> {
   const minutes = numberFrom('MINUTES', 10);
   const seed = numberFrom('SEED', Date.now() % 1_000_000);
-  say(`seed ${seed}: records at full load and pauses of brokers for ${minutes} minutes`);
+  print(`seed ${seed}: records at full load and pauses of brokers for ${minutes} minutes`);
   endAfter(minutes * 60_000 + spareMs);
   const random = new SimulatedRandom(seed);
-  return runRecordPauses({ random, durationMs: minutes * 60_000, faults: minutes * pausesPerMinute, say });
+  return runRecordPauses({ random, durationMs: minutes * 60_000, faults: minutes * pausesPerMinute, print });
 }
 
 function underFaults(
@@ -152,9 +152,9 @@ function underFaults(
   const seed = numberFrom('SEED', Date.now() % 1_000_000);
   const durationMs = 1000 * numberFrom('SECONDS', secondsDefault);
   const faults = numberFrom('FAULTS', faultsDefault);
-  say(`seed ${seed}: ${what} for ${durationMs / 1000} s, ${faults} faults`);
+  print(`seed ${seed}: ${what} for ${durationMs / 1000} s, ${faults} faults`);
   endAfter(durationMs + spareMs);
-  return run({ random: new SimulatedRandom(seed), durationMs, faults, say });
+  return run({ random: new SimulatedRandom(seed), durationMs, faults, print });
 }
 
 function cuts(): Promise<readonly string[]> {
@@ -177,7 +177,7 @@ function restarts(): Promise<readonly string[]> {
 
 function upgrade(): Promise<readonly string[]> {
   const commit = process.env['FROM'] || earlierCommit;
-  const releases = { earlier: installEarlierRelease(commit, say), present: installPresentRelease(say) };
+  const releases = { earlier: installEarlierRelease(commit, print), present: installPresentRelease(print) };
   enterOwnNetwork();
   const storm = (options: FaultWorkloadOptions): Promise<readonly string[]> => runRollingUpgrade(releases, options);
   return underFaults(`from ${commit}, records while nodes are upgraded and rolled back`, 90, storm, upgradeSteps);
@@ -186,47 +186,47 @@ function upgrade(): Promise<readonly string[]> {
 function replace(): Promise<readonly string[]> {
   const seed = numberFrom('SEED', Date.now() % 1_000_000);
   const [gigabytes, faults] = [numberFrom('GB', 1), numberFrom('FAULTS', 1)];
-  say(`seed ${seed}: records while the data folder of a broker is deleted, ${gigabytes} GB, ${faults} faults`);
+  print(`seed ${seed}: records while the data folder of a broker is deleted, ${gigabytes} GB, ${faults} faults`);
   endAfter(spareMs + faults * gigabytes * replaceMsPerGigabyte);
   const random = new SimulatedRandom(seed);
-  return runReplacedDisks(1024 * gigabytes, { random, durationMs: 1000, faults, say });
+  return runReplacedDisks(1024 * gigabytes, { random, durationMs: 1000, faults, print });
 }
 
 function elastic(): Promise<readonly string[]> {
   const seed = numberFrom('SEED', Date.now() % 1_000_000);
   const [gigabytes, runs, seconds] = [numberFrom('GB', 1), numberFrom('RUNS', 5), numberFrom('SECONDS', 20)];
-  say(`seed ${seed}: records while brokers join and leave, ${gigabytes} GB, ${runs} runs`);
+  print(`seed ${seed}: records while brokers join and leave, ${gigabytes} GB, ${runs} runs`);
   endAfter((2 * runs + 1) * (spareMs + gigabytes * replaceMsPerGigabyte));
   const random = new SimulatedRandom(seed);
   const load = { mebibytes: 1024 * gigabytes, runs, quietMs: 1000 * seconds };
-  return runElasticCluster({ ...load, random, durationMs: 1000, say });
+  return runElasticCluster({ ...load, random, durationMs: 1000, print });
 }
 
 function grow(): Promise<readonly string[]> {
   endAfter(spareMs);
-  return runVoterChanges(say);
+  return runVoterChanges(print);
 }
 
-function calm(): Promise<readonly string[]> {
+function shortPauses(): Promise<readonly string[]> {
   const seed = numberFrom('SEED', Date.now() % 1_000_000);
   const minutes = numberFrom('MINUTES', 10);
-  say(`seed ${seed}: full write load and pauses for ${minutes} minutes`);
+  print(`seed ${seed}: full write load and pauses for ${minutes} minutes`);
   endAfter(minutes * 60_000 + spareMs);
-  return runShortPauses({ random: new SimulatedRandom(seed), durationMs: minutes * 60_000, say });
+  return runShortPauses({ random: new SimulatedRandom(seed), durationMs: minutes * 60_000, print });
 }
 
 function numberFrom(name: string, byDefault: number): number {
   const written = process.env[name];
   const value = written === undefined || written === '' ? byDefault : Number(written);
   if (Number.isFinite(value) && value > 0) return value;
-  say(`${name} is ${written}; it must be a number above 0`);
+  print(`${name} is ${written}; it must be a number above 0`);
   process.exit(2);
 }
 
 /** Ends the process with an error after this time, because a run that does not end has failed. */
 function endAfter(boundMs: number): void {
   setTimeout(() => {
-    say(`FAILED: the run did not end within ${boundMs} ms`);
+    print(`FAILED: the run did not end within ${boundMs} ms`);
     process.exit(1);
   }, boundMs).unref();
 }

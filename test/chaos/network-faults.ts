@@ -24,15 +24,18 @@ interface Shape {
 
 type CutsOf = (victim: NetworkHost, others: readonly NetworkHost[]) => readonly LinkFailure[];
 
-const mute: CutsOf = (victim, others) => others.map((to) => ({ from: victim, to }));
-const deaf: CutsOf = (victim, others) => others.map((from) => ({ from, to: victim }));
-const both: CutsOf = (victim, others) => [...mute(victim, others), ...deaf(victim, others)];
+const cutOutgoing: CutsOf = (victim, others) => others.map((to) => ({ from: victim, to }));
+const cutIncoming: CutsOf = (victim, others) => others.map((from) => ({ from, to: victim }));
+const both: CutsOf = (victim, others) => [...cutOutgoing(victim, others), ...cutIncoming(victim, others)];
 
 const shapes: readonly Shape[] = [
-  { name: 'cut off', begin: wholly(both) },
-  { name: 'cannot send to any server', begin: wholly(mute) },
-  { name: 'deaf', begin: wholly(deaf) },
-  { name: 'is disconnected from one other broker', begin: wholly((victim, others) => both(victim, others.slice(-1))) },
+  { name: 'cut off', begin: cutCompletely(both) },
+  { name: 'cannot send to any server', begin: cutCompletely(cutOutgoing) },
+  { name: 'deaf', begin: cutCompletely(cutIncoming) },
+  {
+    name: 'is disconnected from one other broker',
+    begin: cutCompletely((victim, others) => both(victim, others.slice(-1))),
+  },
   { name: 'has a line with packet loss', begin: (victim, others, random) => dropPackets(both(victim, others), random) },
   {
     name: 'has a slow line',
@@ -43,7 +46,7 @@ const shapes: readonly Shape[] = [
   },
 ];
 
-function wholly(cutsOf: CutsOf): Shape['begin'] {
+function cutCompletely(cutsOf: CutsOf): Shape['begin'] {
   return (victim, others) => {
     const cuts = cutsOf(victim, others);
     cuts.forEach(disconnect);
@@ -76,6 +79,6 @@ async function cutOne(
   const lastedMs = timeline.nowMs - atMs;
   const tookMs = await writable;
   const times = `for ${lastedMs.toFixed(0)} ms; all partitions accepted records within ${tookMs.toFixed(0)} ms`;
-  timeline.sayAt(atMs, `fault ${String(fault).padStart(2)}: broker ${victim} ${shape.name} ${times}`);
+  timeline.printAt(atMs, `fault ${String(fault).padStart(2)}: broker ${victim} ${shape.name} ${times}`);
   return tookMs;
 }

@@ -123,7 +123,7 @@ export function reconnect({ from, to }: LinkFailure): void {
  */
 export function dropPackets(cuts: readonly LinkFailure[], random: Random): () => void {
   const commands = spawn('ip', ['-batch', '-'], { stdio: ['pipe', 'ignore', 'inherit'] });
-  const say = (word: 'add' | 'delete'): void => {
+  const print = (word: 'add' | 'delete'): void => {
     for (const { from, to } of cuts)
       commands.stdin.write(`rule ${word} from ${from.address} to ${to.address} blackhole\n`);
   };
@@ -131,13 +131,13 @@ export function dropPackets(cuts: readonly LinkFailure[], random: Random): () =>
   let isLosing = false;
   const turn = (): void => {
     isLosing = !isLosing;
-    say(isLosing ? 'add' : 'delete');
+    print(isLosing ? 'add' : 'delete');
     timer = setTimeout(turn, random.integerBelow(2 * (isLosing ? losingMs : carryingMs)));
   };
   turn();
   return () => {
     clearTimeout(timer);
-    if (isLosing) say('delete');
+    if (isLosing) print('delete');
     commands.stdin.end();
   };
 }

@@ -46,7 +46,7 @@ export function runRecordPauses(options: FaultWorkloadOptions): Promise<readonly
     }
     before = now;
     if (fault.fault % 10 === 0)
-      timeline.say(`${fault.fault} pauses; the last, of broker ${victim.voterId}, lasted ${lastedMs.toFixed(0)} ms`);
+      timeline.print(`${fault.fault} pauses; the last, of broker ${victim.voterId}, lasted ${lastedMs.toFixed(0)} ms`);
     return tookMs;
   };
   return runRecordsDuring(pauseOne, options, { roles: 'quorum', brokersAlone: 3 });

@@ -43,28 +43,28 @@ export type FaultInjection = (fault: OneFault, problems: string[]) => Promise<nu
 export function runRecordWorkload(options: FaultWorkloadOptions): Promise<readonly string[]> {
   // Killed and paused processes lose no written data, so all guarantees also hold for unflushed records.
   const durability = options.random.integerBelow(2) === 0 ? 'replicated' : 'flushed';
-  options.say(`the topic has durability=${durability}`);
+  options.print(`the topic has durability=${durability}`);
   const configs = [{ name: 'durability', value: durability }];
   return runRecordsDuring((fault) => oneFault(fault), options, { roles: 'quorum,broker' }, configs);
 }
 
 export function runRecordsDuring(
-  strike: FaultInjection,
+  injectFault: FaultInjection,
   options: FaultWorkloadOptions,
   nodes: QuorumOptions,
   configs: readonly ConfigChange[] = [],
 ): Promise<readonly string[]> {
-  return onFreshQuorum(options.say, (quorum) => stormOn(quorum, strike, options, configs), nodes);
+  return onFreshQuorum(options.print, (quorum) => runOn(quorum, injectFault, options, configs), nodes);
 }
 
-async function stormOn(
+async function runOn(
   quorum: LocalQuorum,
-  strike: FaultInjection,
+  injectFault: FaultInjection,
   options: FaultWorkloadOptions,
   configs: readonly ConfigChange[],
 ): Promise<readonly string[]> {
-  const { say, durationMs } = options;
-  const timeline = new Timeline(say);
+  const { print, durationMs } = options;
+  const timeline = new Timeline(print);
   const problems: string[] = [];
   const places = new RecordPartitions(quorum.brokers.map(({ process: each }) => each.addresses.api));
   await quorum.until(
@@ -72,34 +72,34 @@ async function stormOn(
     async () => (await places.createTopic(partitionCount, replicas, configs)) || undefined,
   );
   await untilInSync(quorum, places);
-  const storm = new RecordStorm(options, places, timeline);
+  const workload = new RecordWorkload(options, places, timeline);
   const comparison = new ReplicaComparison(quorum, places.topicId);
-  await storm.begin();
-  const writableMs = await storm.faultsOn(quorum, strike, comparison, problems);
+  await workload.begin();
+  const writableMs = await workload.faultsOn(quorum, injectFault, comparison, problems);
   await delay(Math.max(0, durationMs - timeline.nowMs));
-  await storm.endWrites();
-  timeline.say('all faults are over; kill -9 of all nodes, restart from disk, and read all records again');
+  await workload.endWrites();
+  timeline.print('all faults are over; kill -9 of all nodes, restart from disk, and read all records again');
   await Promise.all(quorum.members.map(({ process: each }) => each.kill()));
   for (const { process: each } of quorum.members) each.start();
   await untilInSync(quorum, places);
-  problems.push(...(await storm.readAgain()), ...storm.judge());
-  problems.push(...(await comparison.run(storm.committed, 'at the end')), ...compareLogs(quorum, places.topicId));
+  problems.push(...(await workload.readAgain()), ...workload.judge());
+  problems.push(...(await comparison.run(workload.committed, 'at the end')), ...compareLogs(quorum, places.topicId));
   writableMs.sort((left, right) => left - right);
   const { slowestMsMax = Infinity } = options;
-  if (storm.slowestMs >= slowestMsMax)
-    problems.push(`a record was acknowledged after ${storm.slowestMs.toFixed(0)} ms`);
+  if (workload.slowestMs >= slowestMsMax)
+    problems.push(`a record was acknowledged after ${workload.slowestMs.toFixed(0)} ms`);
   const median = writableMs[Math.floor((writableMs.length - 1) / 2)] ?? 0;
   if (median >= writableMsMedianMax) problems.push(`writable again after a median of ${median.toFixed(0)} ms`);
-  say('');
-  for (const line of storm.describe()) say(line);
-  say(`${writableMs.length} faults; all partitions writable again after ${describeTimes(writableMs)}`);
-  say(`${comparison.count} comparisons of two replicas' segment files`);
-  say(timeline.describeMachine());
+  print('');
+  for (const line of workload.describe()) print(line);
+  print(`${writableMs.length} faults; all partitions writable again after ${describeTimes(writableMs)}`);
+  print(`${comparison.count} comparisons of two replicas' segment files`);
+  print(timeline.describeMachine());
   places.close();
   return problems;
 }
 
-class RecordStorm {
+class RecordWorkload {
   readonly #options: FaultWorkloadOptions;
   readonly #timeline: Timeline;
   readonly #clients: WorkloadContext;
@@ -150,7 +150,7 @@ class RecordStorm {
 
   async faultsOn(
     quorum: LocalQuorum,
-    strike: FaultInjection,
+    injectFault: FaultInjection,
     comparison: ReplicaComparison,
     problems: string[],
   ): Promise<number[]> {
@@ -160,7 +160,7 @@ class RecordStorm {
     for (let fault = 1; fault <= faults; fault += 1) {
       await delay(Math.max(0, (durationMs * (fault - 0.5)) / faults - timeline.nowMs));
       const untilWritable = (): Promise<number> => this.#untilWritable();
-      const tookMs = await strike({ fault, quorum, untilWritable, random, timeline }, problems);
+      const tookMs = await injectFault({ fault, quorum, untilWritable, random, timeline }, problems);
       writableMs.push(tookMs);
       if (tookMs >= recordsWritableMsMax)
         problems.push(`a partition accepted no batch for ${tookMs.toFixed(0)} ms after fault ${fault}`);

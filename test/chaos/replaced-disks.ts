@@ -27,13 +27,13 @@ const copyMsMin = 120_000;
 
 export function runReplacedDisks(mebibytes: number, options: FaultWorkloadOptions): Promise<readonly string[]> {
   let data: LargeTopic | undefined;
-  const strike = async (fault: OneFault, problems: string[]): Promise<number> => {
+  const injectFault = async (fault: OneFault, problems: string[]): Promise<number> => {
     data ??= await LargeTopic.write(fault, mebibytes);
     const tookMs = await replaceOne(fault, data, { problems, killsAnother: true });
     problems.push(...(await data.check()));
     return tookMs;
   };
-  return runRecordsDuring(strike, options, { roles: 'quorum', brokersAlone: brokersCount });
+  return runRecordsDuring(injectFault, options, { roles: 'quorum', brokersAlone: brokersCount });
 }
 
 export async function replaceOne(
@@ -51,7 +51,7 @@ export async function replaceOne(
   await rm(victim.dataFolder, { recursive: true });
   victim.start();
   const tookMs = await writable;
-  timeline.sayAt(atMs, `deleted the data of broker ${victim.voterId}; writable after ${tookMs.toFixed(0)} ms`);
+  timeline.printAt(atMs, `deleted the data of broker ${victim.voterId}; writable after ${tookMs.toFixed(0)} ms`);
   await quorum.until('the controller places the replicas again', async () => {
     await delay(lookMs);
     return victim.countLogLines(followed) > followedBefore || undefined;
@@ -62,13 +62,13 @@ export async function replaceOne(
     await delay(outageMs);
     other.start();
     const againMs = await untilWritable();
-    timeline.sayAt(
+    timeline.printAt(
       killedMs,
       `killed broker ${other.voterId} meanwhile; writable ${againMs.toFixed(0)} ms after its start`,
     );
   }
   const isWhole = await data.untilInSync();
-  timeline.say(`all replicas in sync again after ${((timeline.nowMs - atMs) / 1000).toFixed(0)} s`);
+  timeline.print(`all replicas in sync again after ${((timeline.nowMs - atMs) / 1000).toFixed(0)} s`);
   if (!isWhole) problems.push(`not all replicas were in sync again after fault ${fault}`);
   return tookMs;
 }
@@ -102,7 +102,7 @@ export class LargeTopic {
       }
     };
     await Promise.all(Array.from({ length: recordsInFlightMax }, writeSome));
-    timeline.say(`wrote ${count} large records, ${mebibytes} MiB on each broker`);
+    timeline.print(`wrote ${count} large records, ${mebibytes} MiB on each broker`);
     return new LargeTopic(client, places, count);
   }
 

@@ -84,8 +84,8 @@ export class RetryingWriter {
 
   async #attempt(call: LeaderRequest): Promise<LeaderReply | undefined> {
     const voters = this.#voters();
-    const believed = voters.find(({ addresses }) => addresses.voterId === this.#leader);
-    const asked = believed ?? voters[this.#turn++ % voters.length];
+    const knownLeader = voters.find(({ addresses }) => addresses.voterId === this.#leader);
+    const asked = knownLeader ?? voters[this.#turn++ % voters.length];
     if (asked === undefined) return undefined;
     const answer = await asked.ask(this.#clusterId, call, attemptMsMax);
     this.#learn(asked.addresses.voterId, answer.ok ? answer.value : undefined);

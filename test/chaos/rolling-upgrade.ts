@@ -72,7 +72,7 @@ async function finishUpgrade(step: OneFault, releases: InstalledReleases): Promi
   );
   const tookMs = await writable;
   const levels = JSON.stringify(raised);
-  step.timeline.say(`raised ${levels}; all partitions accepted records within ${tookMs.toFixed(0)} ms`);
+  step.timeline.print(`raised ${levels}; all partitions accepted records within ${tookMs.toFixed(0)} ms`);
   return tookMs;
 }
 
@@ -90,7 +90,7 @@ async function startEarlier(
   // The first releases say `start a newer one`.
   assert(/newer (release|one)/.test(log), 'the earlier release states why it stops', () => ({ log }));
   node.start(releases.present);
-  timeline.say(`node ${node.voterId} runs this release again: the earlier release has stopped with an error`);
+  timeline.print(`node ${node.voterId} runs this release again: the earlier release has stopped with an error`);
   return writable;
 }
 
@@ -123,6 +123,6 @@ async function restart(
   node.start(program);
   const tookMs = await writable;
   const times = `stopped after ${stoppedMs.toFixed(0)} ms, all partitions accepted records within ${tookMs.toFixed(0)} ms`;
-  timeline.say(`node ${node.voterId} runs ${name}: ${times}`);
+  timeline.print(`node ${node.voterId} runs ${name}: ${times}`);
   return tookMs;
 }

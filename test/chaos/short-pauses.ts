@@ -20,25 +20,25 @@ const inFlightMax = 64;
 export interface ShortPausesOptions {
   readonly random: Random;
   readonly durationMs: number;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
 }
 
 /** Returns the problems that the run found. The result is empty if there was no unnecessary election. */
 export function runShortPauses(options: ShortPausesOptions): Promise<readonly string[]> {
-  return onFreshQuorum(options.say, (quorum) => calmOn(quorum, options));
+  return onFreshQuorum(options.print, (quorum) => runOn(quorum, options));
 }
 
-async function calmOn(
+async function runOn(
   quorum: LocalQuorum,
-  { random, durationMs, say }: ShortPausesOptions,
+  { random, durationMs, print }: ShortPausesOptions,
 ): Promise<readonly string[]> {
-  const timeline = new Timeline(say);
+  const timeline = new Timeline(print);
   const problems: string[] = [];
   const writer = new RetryingWriter(await quorum.clusterId(), () => quorum.members.map(({ calls }) => calls));
   const writes = new PacedWrites({ writer, everyMs: 0, inFlightMax });
   const [before] = await quorum.waitForLeader();
   let term = before?.term ?? 0;
-  timeline.say(`voter ${before?.leaderId} leads term ${term}`);
+  timeline.print(`voter ${before?.leaderId} leads term ${term}`);
   let nextReportMs = timeline.nowMs + reportEveryMs;
   let pauses = 0;
   let longerPauses = 0;
@@ -50,25 +50,25 @@ async function calmOn(
     const [now] = await quorum.waitForLeader();
     if (now !== undefined && now.term !== term) {
       const problem = `an election: term ${term} -> ${now.term}, voter ${now.leaderId} leads; the last pause lasted ${lastedMs.toFixed(0)} ms`;
-      timeline.say(problem);
+      timeline.print(problem);
       problems.push(problem);
       term = now.term;
     }
     if (timeline.nowMs < nextReportMs) continue;
     nextReportMs += reportEveryMs;
-    timeline.say(`${writes.answeredCount} writes, ${pauses} pauses, term ${term}`);
+    timeline.print(`${writes.answeredCount} writes, ${pauses} pauses, term ${term}`);
   }
   await writes.stop();
   const perSecond = writes.answeredCount / (timeline.nowMs / 1000);
   const audit = await checkAfterRestart({ quorum, writer, ledger: writes.ledger });
   problems.push(...audit.problems);
-  say('');
-  say(
+  print('');
+  print(
     `${writes.answeredCount} writes, ${perSecond.toFixed(0)} a second; the slowest took ${writes.longestMs.toFixed(0)} ms`,
   );
-  say(`${pauses} pauses of ${pauseMs} ms, ${longerPauses} of which the machine made longer than ${pauseMsMax} ms`);
-  for (const line of describeFinalCheck(audit)) say(line);
-  say(timeline.describeMachine());
+  print(`${pauses} pauses of ${pauseMs} ms, ${longerPauses} of which the machine made longer than ${pauseMsMax} ms`);
+  for (const line of describeFinalCheck(audit)) print(line);
+  print(timeline.describeMachine());
   return problems;
 }
 

@@ -31,7 +31,7 @@ const lookMs = 50;
 /** `classes` is the class path of Kafka Streams and its tests. */
 export function runStreamsWorkload(classes: string, options: FaultWorkloadOptions): Promise<readonly string[]> {
   const nodes = { roles: 'quorum,broker', kafka: true };
-  return onFreshQuorum(options.say, (quorum) => new StreamsWorkload(classes, quorum, options).run(), nodes);
+  return onFreshQuorum(options.print, (quorum) => new StreamsWorkload(classes, quorum, options).run(), nodes);
 }
 
 interface Worker {
@@ -53,7 +53,7 @@ class StreamsWorkload {
     this.#classes = classes;
     this.#quorum = quorum;
     this.#options = options;
-    this.#timeline = new Timeline(options.say);
+    this.#timeline = new Timeline(options.print);
     process.once('exit', () => this.#programs.forEach((each) => each.kill()));
   }
 
@@ -77,27 +77,27 @@ class StreamsWorkload {
   }
 
   async #runPrograms(probe: Producer): Promise<readonly string[]> {
-    const { say } = this.#options;
+    const { print } = this.#options;
     const generator = this.#start(0, 'run', () => {});
     for (let number = 1; number <= workerCount; number += 1) this.#workers.push(this.#startWorker(number));
     if (!(await this.#untilRunning())) return ['a worker did not start'];
     const writableMs = await this.#injectFaults(probe);
-    this.#timeline.say('all faults are over');
+    this.#timeline.print('all faults are over');
     if (!(await generator.close())) return ['the generator did not end'];
     if (!(await this.#untilRunning())) return ['a worker did not continue after the last fault'];
     await delay(lastCommitsMs);
     const closed = await Promise.all(this.#workers.map(({ program }) => program.close()));
     if (closed.includes(false)) return ['a worker did not end'];
-    this.#timeline.say('the workers have ended; kill -9 of all nodes, restart from disk, and verify the output');
+    this.#timeline.print('the workers have ended; kill -9 of all nodes, restart from disk, and verify the output');
     await Promise.all(this.#quorum.members.map(({ process: each }) => each.kill()));
     for (const { process: each } of this.#quorum.members) each.start();
     await this.#quorum.waitForLeader();
     const isVerified = await this.#verify();
-    say('');
+    print('');
     writableMs.sort((left, right) => left - right);
-    say(`${writableMs.length} faults; writable again after ${describeTimes(writableMs)}`);
-    say(`${this.#exceptions} exceptions stopped the streams of a worker, which then started new ones`);
-    say(this.#timeline.describeMachine());
+    print(`${writableMs.length} faults; writable again after ${describeTimes(writableMs)}`);
+    print(`${this.#exceptions} exceptions stopped the streams of a worker, which then started new ones`);
+    print(this.#timeline.describeMachine());
     return isVerified ? [] : ['the output of the workers is not complete and correct'];
   }
 
@@ -116,7 +116,7 @@ class StreamsWorkload {
         const at = random.integerBelow(workerCount);
         this.#workers[at]?.program.kill();
         this.#workers[at] = this.#startWorker(at + 1);
-        timeline.say(`kill -9 of worker ${at + 1}`);
+        timeline.print(`kill -9 of worker ${at + 1}`);
       }
       await delay(durationMs / faults);
     }

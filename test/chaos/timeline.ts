@@ -8,11 +8,11 @@ const lateResolutionMs = 10;
 
 export class Timeline {
   readonly #startedMs = performance.now();
-  readonly #say: (line: string) => void;
+  readonly #print: (line: string) => void;
   readonly #delays = monitorEventLoopDelay({ resolution: lateResolutionMs });
 
-  constructor(say: (line: string) => void) {
-    this.#say = say;
+  constructor(print: (line: string) => void) {
+    this.#print = print;
     this.#delays.enable();
   }
 
@@ -27,11 +27,11 @@ export class Timeline {
     return performance.now() - this.#startedMs;
   }
 
-  say(line: string): void {
-    this.sayAt(this.nowMs, line);
+  print(line: string): void {
+    this.printAt(this.nowMs, line);
   }
 
-  sayAt(atMs: number, line: string): void {
-    this.#say(`${(atMs / 1000).toFixed(1).padStart(6)} s  ${line}`);
+  printAt(atMs: number, line: string): void {
+    this.#print(`${(atMs / 1000).toFixed(1).padStart(6)} s  ${line}`);
   }
 }

@@ -27,12 +27,12 @@ const moreHandlesMax = 20;
 
 /** Returns the problems that the run found. The result is empty if all checks passed. */
 export function runTopicChurn(options: Pick<FaultWorkloadOptions, 'durationMs' | 'say'>): Promise<readonly string[]> {
-  return onFreshQuorum(options.say, (quorum) => churnOn(quorum, options), { roles: 'quorum,broker' });
+  return onFreshQuorum(options.print, (quorum) => churnOn(quorum, options), { roles: 'quorum,broker' });
 }
 
 async function churnOn(
   quorum: LocalQuorum,
-  { durationMs, say }: Pick<FaultWorkloadOptions, 'durationMs' | 'say'>,
+  { durationMs, print }: Pick<FaultWorkloadOptions, 'durationMs' | 'say'>,
 ): Promise<readonly string[]> {
   const brokers = quorum.members.map(({ calls }) => calls.addresses.api);
   const admin = await connect({ brokers });
@@ -54,7 +54,7 @@ async function churnOn(
   const errors = new Map<string, number>();
   for (const writer of writers)
     for (const [code, count] of writer.errors) errors.set(code, (errors.get(code) ?? 0) + count);
-  say(`${rounds} topics of one name, ${written} records; errors: ${JSON.stringify(Object.fromEntries(errors))}`);
+  print(`${rounds} topics of one name, ${written} records; errors: ${JSON.stringify(Object.fromEntries(errors))}`);
   for (const code of errors.keys())
     if (!(code in errorCodes) && !(code in clientErrorCodes)) problems.push(`the error table has no code ${code}`);
   if (written === 0) problems.push('nothing was written');
@@ -64,7 +64,7 @@ async function churnOn(
     );
   for (const [at, { handles, megabytes }] of quorum.members.map(usageOf).entries()) {
     const then = used[at] ?? { handles: 0, megabytes: 0 };
-    say(
+    print(
       `voter ${at + 1}: ${then.handles} file handles at the start, then ${handles}; ${then.megabytes} MB, then ${megabytes}`,
     );
     if (handles > then.handles + moreHandlesMax) problems.push(`voter ${at + 1} has ${handles} open file handles`);

@@ -11,10 +11,10 @@ import { type MetadataReply, replyOf } from '../../src/quorum/metadata-quorum.ts
 import { RequestHistory, type SentRequest, type CheckedLog } from '../quorum/request-history.ts';
 import type { VoterCalls } from './voter-calls.ts';
 
-type Told =
+type HistoryEvent =
   | { readonly type: 'begun'; readonly request: MetadataRequest }
   | { readonly type: 'asked'; readonly request: MetadataRequest }
-  | { readonly type: 'told'; readonly request: MetadataRequest; readonly reply: MetadataReply };
+  | { readonly type: 'reply'; readonly request: MetadataRequest; readonly reply: MetadataReply };
 
 export interface TopicClientsOptions {
   readonly random: Random;
@@ -30,7 +30,7 @@ const pauseMsMax = 40;
 
 export class TopicClients {
   readonly #options: TopicClientsOptions;
-  readonly #history: Told[] = [];
+  readonly #history: HistoryEvent[] = [];
   readonly #onDecided = new Set<(sentMs: number) => void>();
   readonly #ended: Promise<unknown>;
   #decided = 0;
@@ -79,7 +79,7 @@ export class TopicClients {
       const known = asked.get(requestId) ?? history.add(event.request);
       asked.set(requestId, known);
       if (event.type === 'asked') known.mayBeDone += 1;
-      else if (event.type === 'told') history.onReply(known, event.reply);
+      else if (event.type === 'reply') history.onReply(known, event.reply);
     }
     history.checkLog();
     const problems =
@@ -102,7 +102,7 @@ export class TopicClients {
       const sentMs = performance.now();
       this.#history.push({ type: 'asked', request });
       const reply = await this.#attempt(request);
-      this.#history.push({ type: 'told', request, reply });
+      this.#history.push({ type: 'reply', request, reply });
       if (reply.type === 'done' || reply.type === 'refused') {
         this.#decided += 1;
         if (attempts > 1) this.#retried += 1;

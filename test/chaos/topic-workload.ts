@@ -19,12 +19,12 @@ const readMsMax = 60_000;
 
 /** Returns the problems that the run found. The result is empty if all checks passed. */
 export function runTopicWorkload(options: FaultWorkloadOptions): Promise<readonly string[]> {
-  return onFreshQuorum(options.say, (quorum) => stormOn(quorum, options));
+  return onFreshQuorum(options.print, (quorum) => runOn(quorum, options));
 }
 
-async function stormOn(quorum: LocalQuorum, options: FaultWorkloadOptions): Promise<readonly string[]> {
-  const { random, durationMs, faults, say } = options;
-  const timeline = new Timeline(say);
+async function runOn(quorum: LocalQuorum, options: FaultWorkloadOptions): Promise<readonly string[]> {
+  const { random, durationMs, faults, print } = options;
+  const timeline = new Timeline(print);
   const problems: string[] = [];
   const brokers = await StubBrokers.start(quorum, brokerCount);
   const voters = () => quorum.members.map(({ calls }) => calls);
@@ -40,20 +40,20 @@ async function stormOn(quorum: LocalQuorum, options: FaultWorkloadOptions): Prom
   await clients.stop();
   brokers.stop();
   const lastedMs = timeline.nowMs;
-  timeline.say('all faults are over; kill -9 of all voters, and restart from disk');
+  timeline.print('all faults are over; kill -9 of all voters, and restart from disk');
   const logs = await logsAfterRestart(quorum);
   const folded = new ReplayedLog();
   problems.push(...foldAll(folded, logs), ...clients.findProblems(folded));
   writableMs.sort((left, right) => left - right);
-  say('');
-  say(
+  print('');
+  print(
     `${clients.decidedCount} commands decided in ${(lastedMs / 1000).toFixed(1)} s, ${clients.retried} of them after a retry`,
   );
-  say(`${faults} faults; writable again after ${describeTimes(writableMs)}`);
-  say(
+  print(`${faults} faults; writable again after ${describeTimes(writableMs)}`);
+  print(
     `${logs.length} logs of ${folded.lastIndex} entries replayed; ${folded.ignoredBatchCount} ignored batches in them`,
   );
-  say(timeline.describeMachine());
+  print(timeline.describeMachine());
   return problems;
 }
 

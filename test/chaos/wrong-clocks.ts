@@ -33,6 +33,9 @@ async function setOne(
   const [after] = await quorum.waitForLeader();
   if (after?.term !== before?.term) problems.push(`an election after the clock of node ${victim.voterId} was set`);
   const times = `all partitions accepted records within ${tookMs.toFixed(0)} ms`;
-  timeline.sayAt(atMs, `fault ${String(fault).padStart(2)}: the clock of node ${victim.voterId} was changed; ${times}`);
+  timeline.printAt(
+    atMs,
+    `fault ${String(fault).padStart(2)}: the clock of node ${victim.voterId} was changed; ${times}`,
+  );
   return tookMs;
 }

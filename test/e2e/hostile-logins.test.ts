@@ -39,7 +39,7 @@ test.each(['logins with half a TLS handshake', 'logins with wrong passwords'])(
     const act = badLogins(quorum.target)[name];
     const attempts = act?.(() => performance.now() >= untilMs).finally(() => (attack.isOver = true));
     while (!attack.isOver) {
-      const { problem } = await client.produce(topicId, Number(partition), testBatch('honest').ownedBytes);
+      const { problem } = await client.produce(topicId, Number(partition), testBatch('normal').ownedBytes);
       expect(problem).toBeUndefined();
     }
     expect(await attempts).toBeGreaterThan(attemptsMin);

@@ -7,7 +7,7 @@
  */
 export interface GatePart {
   readonly name: string;
-  readonly attacks: string;
+  readonly tested: string;
   /** Arguments of `make`. */
   readonly make: readonly string[];
   /** The last matching line is shown in the table. */
@@ -16,14 +16,14 @@ export interface GatePart {
   readonly minutes: number;
 }
 
-const seedsTell = /^scenario .+ seeds.*$/;
-const sweepTell = /^\d+ .* wrong.*$/;
-const testsTell = /^\s*Tests .*$/;
-const chaosTell = /^(?:\d+ (?:writes|records|commands|topics) .*|\d+ faults.*|skipped: .*)$/;
+const seedsResultLine = /^scenario .+ seeds.*$/;
+const sweepResultLine = /^\d+ .* wrong.*$/;
+const testsResultLine = /^\s*Tests .*$/;
+const chaosResultLine = /^(?:\d+ (?:writes|records|commands|topics) .*|\d+ faults.*|skipped: .*)$/;
 
 interface SeedsOf {
   readonly scenario: string;
-  readonly attacks: string;
+  readonly tested: string;
   readonly quick: number;
   /** Number of seeds in each part of the whole gate. */
   readonly whole: number;
@@ -34,21 +34,21 @@ interface SeedsOf {
 const simulated: readonly SeedsOf[] = [
   {
     scenario: 'raft',
-    attacks: 'voters that crash, lose power, lose connections and change',
+    tested: 'voters that crash, lose power, lose connections and change',
     quick: 300,
     whole: 4_000,
     perMinute: 900,
   },
   {
     scenario: 'metadata',
-    attacks: 'topics and brokers, on every node',
+    tested: 'topics and brokers, on every node',
     quick: 20,
     whole: 800,
     perMinute: 170,
   },
   {
     scenario: 'cluster',
-    attacks: 'records in whole clusters with all kinds of faults',
+    tested: 'records in whole clusters with all kinds of faults',
     quick: 40,
     whole: 300,
     parts: 2,
@@ -56,79 +56,79 @@ const simulated: readonly SeedsOf[] = [
   },
   {
     scenario: 'compacted',
-    attacks: 'compacted topics with replicas in different stages',
+    tested: 'compacted topics with replicas in different stages',
     quick: 10,
     whole: 150,
     perMinute: 30,
   },
   {
     scenario: 'reassignment',
-    attacks: 'replicas that move to other brokers, with all kinds of faults',
+    tested: 'replicas that move to other brokers, with all kinds of faults',
     quick: 10,
     whole: 150,
     perMinute: 30,
   },
   {
     scenario: 'partition-log',
-    attacks: 'partition logs with power failures and disk errors',
+    tested: 'partition logs with power failures and disk errors',
     quick: 1_000,
     whole: 25_000,
     perMinute: 8_000,
   },
-  { scenario: 'client', attacks: 'producers of the client library', quick: 10, whole: 150, perMinute: 35 },
-  { scenario: 'consumer', attacks: 'consumers of the client library', quick: 10, whole: 150, perMinute: 50 },
+  { scenario: 'client', tested: 'producers of the client library', quick: 10, whole: 150, perMinute: 35 },
+  { scenario: 'consumer', tested: 'consumers of the client library', quick: 10, whole: 150, perMinute: 50 },
   {
     scenario: 'groups',
-    attacks: 'consumer groups, their members and coordinators',
+    tested: 'consumer groups, their members and coordinators',
     quick: 10,
     whole: 150,
     perMinute: 30,
   },
   {
     scenario: 'kafka-groups',
-    attacks: "groups of Kafka's classic protocol, their members and coordinators",
+    tested: "groups of Kafka's classic protocol, their members and coordinators",
     quick: 10,
     whole: 150,
     perMinute: 30,
   },
   {
     scenario: 'transactions',
-    attacks: 'transactional producers and their coordinators',
+    tested: 'transactional producers and their coordinators',
     quick: 10,
     whole: 150,
     perMinute: 10,
   },
 ];
 
-function seedsOf({ scenario, attacks, perMinute }: SeedsOf, seeds: number, part = 0): GatePart {
+function seedsOf({ scenario, tested, perMinute }: SeedsOf, seeds: number, part = 0): GatePart {
   const make = ['sim', `SCENARIO=${scenario}`, `SEEDS=${seeds}`, ...(part === 0 ? [] : [`FROM=${part * seeds + 1}`])];
   const name = `sim ${scenario}${part === 0 ? '' : ` ${part + 1}`}`;
-  return { name, attacks, make, resultLine: seedsTell, minutes: seeds / perMinute };
+  return { name, tested, make, resultLine: seedsResultLine, minutes: seeds / perMinute };
 }
 
 function twice(scenario: string, seeds: number, minutes: number): GatePart {
   const make = ['sim', `SCENARIO=${scenario}`, `SEEDS=${seeds}`, 'TWICE=1'];
-  const attacks = 'determinism: each seed runs in two processes';
-  return { name: `sim ${scenario} twice`, attacks, make, resultLine: seedsTell, minutes };
+  const tested = 'determinism: each seed runs in two processes';
+  return { name: `sim ${scenario} twice`, tested, make, resultLine: seedsResultLine, minutes };
 }
 
-function chaosOf(kind: string, attacks: string, seconds: number, faults: number): GatePart {
+function chaosOf(kind: string, tested: string, seconds: number, faults: number): GatePart {
   const make = ['chaos', `KIND=${kind}`, `SECONDS=${seconds}`, `FAULTS=${faults}`];
-  return { name: `chaos ${kind}`, attacks, make, resultLine: chaosTell, minutes: seconds / 60 + 0.3 };
+  return { name: `chaos ${kind}`, tested, make, resultLine: chaosResultLine, minutes: seconds / 60 + 0.3 };
 }
 
 function hostileFor(seconds: number, minutes: number): GatePart {
   const make = ['hostile', `SECONDS=${seconds}`];
-  const attacks = 'a broker with hostile clients';
-  return { name: 'hostile', attacks, make, resultLine: /^(?:ok|BAD) .*$/, minutes };
+  const tested = 'a broker with hostile clients';
+  return { name: 'hostile', tested, make, resultLine: /^(?:ok|BAD) .*$/, minutes };
 }
 
 export const quickGate: readonly GatePart[] = [
   {
     name: 'check',
-    attacks: 'types, layers, sizes, the protocol',
+    tested: 'types, layers, sizes, the protocol',
     make: ['check'],
-    resultLine: testsTell,
+    resultLine: testsResultLine,
     minutes: 0.5,
   },
   ...simulated.map((each) => seedsOf(each, each.quick)),
@@ -140,16 +140,22 @@ export const quickGate: readonly GatePart[] = [
 const mutantShares = 3;
 
 export const wholeGate: readonly GatePart[] = [
-  { name: 'test', attacks: 'all tests', make: ['test', 'PROPERTY_SEED=random'], resultLine: testsTell, minutes: 9 },
+  {
+    name: 'test',
+    tested: 'all tests',
+    make: ['test', 'PROPERTY_SEED=random'],
+    resultLine: testsResultLine,
+    minutes: 9,
+  },
   ...simulated.flatMap((each) => Array.from({ length: each.parts ?? 1 }, (_, part) => seedsOf(each, each.whole, part))),
   twice('raft', 2_000, 4.5),
   twice('cluster', 50, 2),
-  { name: 'sweep', attacks: 'every bit of a raft store', make: ['sweep'], resultLine: sweepTell, minutes: 10 },
+  { name: 'sweep', tested: 'every bit of a raft store', make: ['sweep'], resultLine: sweepResultLine, minutes: 10 },
   {
     name: 'sweep-log',
-    attacks: 'every bit of a partition log',
+    tested: 'every bit of a partition log',
     make: ['sweep-log'],
-    resultLine: sweepTell,
+    resultLine: sweepResultLine,
     minutes: 3.5,
   },
   chaosOf('storm', 'the quorum while voters are killed and paused', 120, 40),
@@ -166,29 +172,29 @@ export const wholeGate: readonly GatePart[] = [
   chaosOf('upgrade', 'records during upgrades and downgrades', 120, 11),
   {
     name: 'chaos replace',
-    attacks: 'records while data folders of brokers are deleted',
+    tested: 'records while data folders of brokers are deleted',
     make: ['chaos', 'KIND=replace', 'GB=0.5', 'FAULTS=3'],
-    resultLine: chaosTell,
+    resultLine: chaosResultLine,
     minutes: 4,
   },
   {
     name: 'chaos grow',
-    attacks: '3 -> 5 -> 3 voters',
+    tested: '3 -> 5 -> 3 voters',
     make: ['chaos', 'KIND=grow'],
-    resultLine: chaosTell,
+    resultLine: chaosResultLine,
     minutes: 1,
   },
   {
     name: 'chaos quiet',
-    attacks: 'no elections with full load and short pauses',
+    tested: 'no elections with full load and short pauses',
     make: ['chaos', 'KIND=quiet', 'MINUTES=3'],
-    resultLine: chaosTell,
+    resultLine: chaosResultLine,
     minutes: 3.5,
   },
   hostileFor(15, 3),
   ...Array.from({ length: mutantShares }, (_, share) => ({
     name: `mutants ${share + 1}`,
-    attacks: 'planted bugs',
+    tested: 'planted bugs',
     make: ['mutants', `SHARE=${share + 1}/${mutantShares}`],
     resultLine: /^\d+ of \d+ planted bugs killed$/,
     minutes: 6,

@@ -18,21 +18,21 @@ const parts = (isQuick ? quickGate : wholeGate).filter(({ name }) => wanted.leng
 const folder = join(root, 'build/gate');
 const commit = git('rev-parse', '--short=10', 'HEAD');
 const isClean = git('status', '--porcelain') === '';
-const memory = isClean && !isQuick ? join(folder, `${commit}.json`) : undefined;
+const resultsFile = isClean && !isQuick ? join(folder, `${commit}.json`) : undefined;
 
 if (parts.length === 0) {
   console.log(`no part is named ${wanted.join()}; the parts are: ${wholeGate.map(({ name }) => name).join(', ')}`);
   process.exit(2);
 }
 mkdirSync(folder, { recursive: true });
-const results: PartResult[] = memory !== undefined && existsSync(memory) ? remembered(memory) : [];
+const results: PartResult[] = resultsFile !== undefined && existsSync(resultsFile) ? loadResults(resultsFile) : [];
 for (const part of parts) {
   if (results.some(({ name, isGood }) => isGood && name === part.name)) continue;
   process.stdout.write(`${part.name}, about ${part.minutes.toFixed(1)} minutes … `);
   const result = await runPart(part, join(folder, `${part.name.replaceAll(' ', '-')}.log`));
   console.log(`${result.isGood ? 'ok' : 'FAILED'} after ${result.seconds.toFixed(0)} s: ${result.resultLine}`);
   results.splice(0, results.length, ...results.filter(({ name }) => name !== part.name), result);
-  if (memory !== undefined) remember(memory);
+  if (resultsFile !== undefined) saveResults(resultsFile);
 }
 
 const bad = results.filter(({ isGood }) => !isGood);
@@ -40,9 +40,9 @@ const seconds = results.reduce((sum, each) => sum + each.seconds, 0);
 const table = [
   '| tested | command | result | s |',
   '|---|---|---|---|',
-  ...results.map(({ attacks, command, resultLine: told, seconds: lasted, isGood }) => {
-    const outcome = isGood ? told : `**FAILED** ${told}`;
-    return `| ${attacks} | \`${command}\` | ${outcome} | ${lasted.toFixed(0)} |`;
+  ...results.map(({ tested, command, resultLine, seconds: partSeconds, isGood }) => {
+    const outcome = isGood ? resultLine : `**FAILED** ${resultLine}`;
+    return `| ${tested} | \`${command}\` | ${outcome} | ${partSeconds.toFixed(0)} |`;
   }),
 ];
 const state = isClean ? '' : ', with uncommitted changes';
@@ -55,12 +55,12 @@ for (const { name, log } of bad) console.log(`${name}: output in ${log}`);
 process.exitCode = bad.length === 0 ? 0 : 1;
 
 /** Writes the file completely, or does not change it. */
-function remember(path: string): void {
+function saveResults(path: string): void {
   writeFileSync(`${path}.new`, JSON.stringify(results));
   renameSync(`${path}.new`, path);
 }
 
-function remembered(path: string): PartResult[] {
+function loadResults(path: string): PartResult[] {
   return JSON.parse(readFileSync(path, 'utf8')) as PartResult[];
 }
 

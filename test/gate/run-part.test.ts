@@ -9,7 +9,7 @@ import { runPart } from './run-part.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'odradek-gate-'));
 afterAll(() => rmSync(folder, { recursive: true }));
-const part = { name: 'a part', attacks: 'nothing', resultLine: /make (?:gate|there).*/, minutes: 1 };
+const part = { name: 'a part', tested: 'nothing', resultLine: /make (?:gate|there).*/, minutes: 1 };
 
 test('a gate part passes or fails with its command, and is reported with the requested line', async () => {
   const good = await runPart({ ...part, make: ['help'] }, join(folder, 'good'));

@@ -13,7 +13,7 @@ import type { GatePart } from './gate-parts.ts';
  * A shell that ends all processes of a part when this program ends, even after a kill: the shell then reads the end of
  * its input and sends a signal to the whole process group.
  */
-const makeOnLine = `exec 3<&0
+const makeWithCleanup = `exec 3<&0
 make --no-print-directory "$@" 3<&- </dev/null &
 made=$!
 { cat <&3 >/dev/null; kill -TERM -- -$$; } &
@@ -21,7 +21,7 @@ wait $made`;
 
 export interface PartResult {
   readonly name: string;
-  readonly attacks: string;
+  readonly tested: string;
   readonly command: string;
   readonly isGood: boolean;
   readonly resultLine: string;
@@ -30,13 +30,13 @@ export interface PartResult {
 }
 
 export async function runPart(
-  { name, attacks, make, resultLine: tells, minutes }: GatePart,
+  { name, tested, make, resultLine: resultPattern, minutes }: GatePart,
   log: string,
 ): Promise<PartResult> {
   const startedMs = performance.now();
   const output = createWriteStream(log);
   await once(output, 'open');
-  const child = spawn('bash', ['-c', makeOnLine, 'make', ...make], {
+  const child = spawn('bash', ['-c', makeWithCleanup, 'make', ...make], {
     cwd: root,
     stdio: ['pipe', output, output],
     detached: true,
@@ -49,8 +49,8 @@ export async function runPart(
   hangUp();
   output.close();
   const lines = stripVTControlCharacters(readFileSync(log, 'utf8')).split('\n');
-  const told = lines.findLast((line) => tells.test(line))?.trim() ?? 'it did not say';
+  const resultLine = lines.findLast((line) => resultPattern.test(line))?.trim() ?? 'it did not say';
   const seconds = (performance.now() - startedMs) / 1000;
   const command = ['make', ...make].join(' ');
-  return { name, attacks, command, isGood: code === 0, resultLine: told, seconds, log };
+  return { name, tested, command, isGood: code === 0, resultLine, seconds, log };
 }

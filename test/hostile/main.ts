@@ -23,7 +23,7 @@ import { badClients, type BadClient } from './bad-clients.ts';
 import { badHttpClients } from './bad-http-clients.ts';
 import { badKafkaClients } from './bad-kafka-clients.ts';
 import { badLogins } from './bad-logins.ts';
-import type { HonestReport } from './honest-client.ts';
+import type { NormalClientReport } from './normal-client.ts';
 import { SecureQuorum } from './secure-quorum.ts';
 
 const seconds = Number(process.env['SECONDS'] ?? 10);
@@ -51,26 +51,26 @@ const normal: Readonly<Record<string, BadClient>> = {
   },
 };
 
-function startHonest(...words: readonly string[]): ChildProcess {
-  const program = fileURLToPath(new URL('honest-client.ts', import.meta.url));
+function startNormalClient(...words: readonly string[]): ChildProcess {
+  const program = fileURLToPath(new URL('normal-client.ts', import.meta.url));
   return fork(program, words, { execArgv: ['--import', 'tsx'] });
 }
 
-async function reportOf(honest: ChildProcess): Promise<HonestReport> {
-  const answer = once(honest, 'message');
-  honest.send('report');
-  const [report] = (await answer) as [HonestReport];
+async function reportOf(normalClient: ChildProcess): Promise<NormalClientReport> {
+  const answer = once(normalClient, 'message');
+  normalClient.send('report');
+  const [report] = (await answer) as [NormalClientReport];
   return report;
 }
 
 interface Attacked {
   readonly brokerPid: number;
-  readonly honest: ChildProcess;
+  readonly normalClient: ChildProcess;
   readonly bad: Readonly<Record<string, BadClient>>;
 }
 
 /** Prints a line for each kind of hostile clients. Returns false if a kind has disturbed the normal client. */
-async function attack({ brokerPid, honest, bad }: Attacked): Promise<boolean> {
+async function attack({ brokerPid, normalClient, bad }: Attacked): Promise<boolean> {
   const chosen = Object.entries(bad).filter(([name]) => only === undefined || name.includes(only));
   let normalMs = 0;
   let isFine = true;
@@ -78,7 +78,7 @@ async function attack({ brokerPid, honest, bad }: Attacked): Promise<boolean> {
     const before = { broker: cpuSecondsOf(brokerPid), bad: cpuSecondsOf(process.pid) };
     const untilMs = performance.now() + 1000 * (name in normal ? Math.min(seconds, normalSecondsMax) : seconds);
     const attempts = await act(() => performance.now() >= untilMs);
-    const { tookMs, failed } = await reportOf(honest);
+    const { tookMs, failed } = await reportOf(normalClient);
     const p99 = at(tookMs, 0.99);
     if (name in normal) normalMs = Math.max(normalMs, p99);
     const resident = residentBytes(brokerPid);
@@ -95,10 +95,10 @@ async function attack({ brokerPid, honest, bad }: Attacked): Promise<boolean> {
     return isGood;
   };
   await pause(3000);
-  await reportOf(honest);
+  await reportOf(normalClient);
   for (const [name, act] of [...Object.entries(normal), ...chosen])
     isFine = ((await passes(name, act)) || ((await passes(name, act)) && (await passes(name, act)))) && isFine;
-  honest.disconnect();
+  normalClient.disconnect();
   return isFine;
 }
 
@@ -116,7 +116,7 @@ async function attackBroker(): Promise<boolean> {
     ...badKafkaClients({ endpoint: node.kafka, topicId, residentBytes: async () => residentBytes(brokerPid) }),
     ...badHttpClients(node.http, 'orders'),
   };
-  const isFine = await attack({ brokerPid, honest: startHonest(node.api, topicId), bad });
+  const isFine = await attack({ brokerPid, normalClient: startNormalClient(node.api, topicId), bad });
   const errors = node.events.filter(({ level }) => level === 'error');
   if (errors.length > 0) console.log('the broker logged errors:', errors.slice(0, 5));
   client.close();
@@ -127,8 +127,8 @@ async function attackBroker(): Promise<boolean> {
 async function attackQuorum(): Promise<boolean> {
   const quorum = await SecureQuorum.start();
   const { api, kafka, certificates, topicId, partition, pid: brokerPid } = quorum.target;
-  const honest = startHonest(api, topicId, partition, certificates);
-  const isFine = await attack({ brokerPid, honest, bad: badLogins({ api, kafka, certificates }) });
+  const normalClient = startNormalClient(api, topicId, partition, certificates);
+  const isFine = await attack({ brokerPid, normalClient, bad: badLogins({ api, kafka, certificates }) });
   const problems = await quorum.end();
   for (const problem of problems) console.log(`BAD  ${problem}`);
   return isFine && problems.length === 0;

@@ -62,12 +62,12 @@ async function lookAt(
       'a rejected read reports its damage',
     );
   const { dropped, rebuilt } = log.report;
-  const isMended = rebuilt.length > 0 || textOf(disk.files.get(path) ?? new Uint8Array(0)) !== damagedText;
+  const isRepaired = rebuilt.length > 0 || textOf(disk.files.get(path) ?? new Uint8Array(0)) !== damagedText;
   await judgeNextLife(template, log, { disk, lost });
   if (verified.ok) judgeVerification(verified.value, { isDamaged, isDropped: dropped !== undefined });
   if (isDamaged) return 'reported';
   if (lost.length > 0 || dropped !== undefined) return 'dropped';
-  return isMended ? 'repaired' : 'carried nothing';
+  return isRepaired ? 'repaired' : 'carried nothing';
 }
 
 /** `odradek storage verify` must report the damage that a start finds, and no other damage. */
@@ -75,8 +75,8 @@ function judgeVerification(
   { findings }: VerifiedLog,
   { isDamaged, isDropped }: { readonly isDamaged: boolean; readonly isDropped: boolean },
 ): void {
-  const saysSo = findings.some(({ isDamage }) => isDamage);
-  must(saysSo === isDamaged, `verification reports ${saysSo ? 'damage' : 'no damage'}`);
+  const reportsDamage = findings.some(({ isDamage }) => isDamage);
+  must(reportsDamage === isDamaged, `verification reports ${reportsDamage ? 'damage' : 'no damage'}`);
   must(!isDropped || findings.length > 0, 'verification reports the batches that a start will remove');
 }
 

@@ -51,14 +51,14 @@ class ElectionStage extends DecisionHarness {
   }
 
   reportFailure(name: string, number: number, hasLost = false): void {
-    this.#say(name, number, false, { hasLost });
+    this.#print(name, number, false, { hasLost });
   }
 
   comeBack(name: string, number: number, epoch?: number): void {
-    this.#say(name, number, true, { epoch });
+    this.#print(name, number, true, { epoch });
   }
 
-  #say(name: string, number: number, isBack: boolean, more: { epoch?: number | undefined; hasLost?: boolean }): void {
+  #print(name: string, number: number, isBack: boolean, more: { epoch?: number | undefined; hasLost?: boolean }): void {
     const topicId = this.image.topicIdsByName.get(name);
     if (topicId === undefined) throw new Error('there is such a topic');
     const leaderEpoch = epochOf(more.epoch ?? this.partition(name).leaderEpoch);

@@ -17,7 +17,7 @@ function recorded(options: TestClusterOptions): { cluster: TestCluster; conversa
 
 test('a batch from a producer to a waiting consumer, as recorded', async () => {
   const { cluster, conversation } = recorded({ replicas: 3 });
-  conversation.say('a consumer waits at the end, and a producer sends a batch');
+  conversation.print('a consumer waits at the end, and a producer sends a batch');
   cluster.fetch(cluster.leader(), offset(0), { deadlineMs: 5000 });
   cluster.produce(cluster.leader(), 'hello');
   cluster.deliverAll();
@@ -30,9 +30,9 @@ test('a former leader whose log diverged, as recorded', async () => {
   cluster.isolate(1);
   cluster.produce(cluster.replica(1), 'lost', { deadlineMs: 100 });
   conversation.skip();
-  conversation.say('replica 1 appended a batch that no other replica has; replica 2 is elected');
+  conversation.print('replica 1 appended a batch that no other replica has; replica 2 is elected');
   cluster.moveLeader(2);
-  conversation.say('replica 1 is reachable again');
+  conversation.print('replica 1 is reachable again');
   cluster.reconnectAll();
   cluster.run(1000);
   await expect(conversation.toString()).toMatchFileSnapshot('message-traces/log-repair.txt');
@@ -40,11 +40,11 @@ test('a former leader whose log diverged, as recorded', async () => {
 
 test('a follower that leaves the in-sync replicas and joins them again, as recorded', async () => {
   const { cluster, conversation } = recorded({ replicas: 2, inSyncMin: 1 });
-  conversation.say('replica 2 is disconnected, and a batch waits for it');
+  conversation.print('replica 2 is disconnected, and a batch waits for it');
   cluster.isolate(2);
   cluster.produce(cluster.leader(), 'waits');
   cluster.run(10_500, 500);
-  conversation.say('replica 2 is reachable again');
+  conversation.print('replica 2 is reachable again');
   cluster.reconnectAll();
   cluster.run(1000, 500);
   await expect(conversation.toString()).toMatchFileSnapshot('message-traces/in-sync-replicas.txt');

@@ -34,15 +34,15 @@ function run(command: string, args: readonly string[]): void {
   if (status !== 0) throw new Error(`${command} ${args.slice(0, 3).join(' ')} exited with ${status}`);
 }
 
-function isThere(command: string, ...args: readonly string[]): boolean {
+function succeeds(command: string, ...args: readonly string[]): boolean {
   return spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 }
 
-if (!isThere('python3', '-c', 'import sys, venv; sys.exit(sys.version_info < (3, 9))')) {
+if (!succeeds('python3', '-c', 'import sys, venv; sys.exit(sys.version_info < (3, 9))')) {
   console.log('skipped: python3 is not Python 3.9 or later with the venv module');
   process.exit(0);
 }
-if (!isThere(python, '-c', 'import grpc_tools')) {
+if (!succeeds(python, '-c', 'import grpc_tools')) {
   run('python3', ['-m', 'venv', folder]);
   run(python, ['-m', 'pip', 'install', '--quiet', '--disable-pip-version-check', ...packages]);
 }

@@ -60,7 +60,7 @@ class Recorder {
 
 const recorder: { now: Recorder } = { now: new Recorder() };
 
-function say(message: FromLoadProcess): void {
+function print(message: FromLoadProcess): void {
   process.send?.(message);
 }
 
@@ -77,7 +77,7 @@ async function carryOut({ client: plan, load }: LoadJob): Promise<void> {
   } finally {
     await client.close();
   }
-  say({ type: 'done', report: counting.report });
+  print({ type: 'done', report: counting.report });
 }
 
 async function run(client: LogClient, load: Load, counting: Recorder): Promise<void> {
@@ -97,7 +97,7 @@ async function flood(client: LogClient, load: Load & { type: 'flood' }, counting
   const { lanes, recordsAtOnce, recordBytes } = load;
   const records = client.prepare(Array.from({ length: recordsAtOnce }, (_, at) => valueOf(`${at} `, recordBytes)));
   await client.send(records);
-  say({ type: 'runs' });
+  print({ type: 'runs' });
   const lane = async (): Promise<void> => {
     // The loop reads the clock once per record, because more calls would be a large part of the work.
     for (let nowMs = sharedNowMs(); nowMs < counting.endMs;) {
@@ -113,7 +113,7 @@ async function flood(client: LogClient, load: Load & { type: 'flood' }, counting
 async function pace(client: LogClient, load: Load & { type: 'paced' }, counting: Recorder): Promise<void> {
   const { recordsPerSecond, recordBytes } = load;
   await client.send(client.prepare([stampedValue(sharedNowMs(), recordBytes)]));
-  say({ type: 'runs' });
+  print({ type: 'runs' });
   const beganMs = sharedNowMs();
   const sending = new Set<Promise<void>>();
   let sent = 0;
@@ -142,7 +142,7 @@ async function read(client: LogClient, load: Load & { type: 'read' }, counting: 
   if (load.filledWith !== undefined) await fill(client, load.filledWith);
   let hasBegun = false;
   const onRecords = (count: number, oldestValue: () => string): void => {
-    if (!hasBegun) say({ type: 'runs' });
+    if (!hasBegun) print({ type: 'runs' });
     hasBegun = true;
     const nowMs = sharedNowMs();
     if (count === 0) return;
@@ -195,8 +195,8 @@ process.on('message', (message: ToLoadProcess) => {
   if (message.type === 'span') recorder.now.span = message.span;
   else
     carryOut(message.job).catch((problem: unknown) => {
-      say({ type: 'failed', why: problem instanceof Error ? (problem.stack ?? problem.message) : String(problem) });
+      print({ type: 'failed', why: problem instanceof Error ? (problem.stack ?? problem.message) : String(problem) });
     });
 });
 process.once('disconnect', () => process.exit());
-say({ type: 'idle' });
+print({ type: 'idle' });

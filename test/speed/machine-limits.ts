@@ -16,11 +16,11 @@ import { BatchHeader } from '../../src/record/header.ts';
 import { decompressRecords } from '../../src/record/decompress.ts';
 import { BenchDisk, RawTarget } from '../bench/log-targets.ts';
 import { at } from '../bench/percentile.ts';
-import { keepUnderWay, rawRequests, type Flow } from '../bench/record-flows.ts';
+import { keepInFlight, rawRequests, type Flow } from '../bench/record-flows.ts';
 import { limitPageCache } from './limit-page-cache.ts';
 
 const batchBytes = 512 * 1024;
-const underWay = 8;
+const inFlight = 8;
 const fileBytes = 64 * 1024 * 1024;
 const smallBytes = 200;
 /** Time of each measurement. The warm-up of the streams takes the same time. */
@@ -96,7 +96,7 @@ async function appendOn(disk: BenchDisk, isFlushed: boolean, lastsMs: number): P
     }
     await target.append(bytes);
   };
-  const flow = await keepUnderWay({ bytes: bytes.length, send, close() {} }, underWay, lastsMs);
+  const flow = await keepInFlight({ bytes: bytes.length, send, close() {} }, inFlight, lastsMs);
   for (const each of [...ended, target]) await each.end();
   return flow;
 }
@@ -104,7 +104,7 @@ async function appendOn(disk: BenchDisk, isFlushed: boolean, lastsMs: number): P
 async function smallFlushMs(disk: BenchDisk, lastsMs: number): Promise<number> {
   const target = await RawTarget.open(disk, { isFlushed: true });
   const bytes = new Uint8Array(smallBytes).fill(1);
-  const flow = await keepUnderWay({ bytes: smallBytes, send: () => target.append(bytes), close() {} }, 1, lastsMs);
+  const flow = await keepInFlight({ bytes: smallBytes, send: () => target.append(bytes), close() {} }, 1, lastsMs);
   await target.end();
   return at(flow.latenciesMs, 0.5);
 }
@@ -118,12 +118,12 @@ async function measureStreams(lastsMs: number): Promise<Pick<MachineLimits, 'str
     );
     const flowOf = async (bytes: number, count: number): Promise<Flow> => {
       const requests = rawRequests(clientNetwork().channel(endpoint), new Uint8Array(bytes));
-      await keepUnderWay(requests, count, lastsMs);
-      const flow = await keepUnderWay(requests, count, lastsMs);
+      await keepInFlight(requests, count, lastsMs);
+      const flow = await keepInFlight(requests, count, lastsMs);
       requests.close();
       return flow;
     };
-    const large = await flowOf(batchBytes, underWay);
+    const large = await flowOf(batchBytes, inFlight);
     const small = await flowOf(smallBytes, 1);
     return { streamBytes: large.megabytesPerSecond * 1e6, roundTripMs: at(small.latenciesMs, 0.5) };
   } finally {

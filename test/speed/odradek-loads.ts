@@ -24,7 +24,7 @@ export interface FullLoadPlan {
  * Unacknowledged bytes of all producers together. With more bytes, records would only wait longer; with fewer bytes,
  * the log would sometimes have no work.
  */
-const underWayBytes = 2 * 1024 * 1024;
+const inFlightBytes = 2 * 1024 * 1024;
 const atOnceBytes = 128 * 1024;
 
 const clientModule = new URL('odradek-log-client.ts', import.meta.url).href;
@@ -39,7 +39,7 @@ export function fullLoads(
   on: LoadedTopic,
   { producers, recordBytes, acks = 'all', keyed = false, share = 1 }: FullLoadPlan,
 ): readonly LoadJob[] {
-  const lanes = Math.ceil((underWayBytes * share) / atOnceBytes / producers);
+  const lanes = Math.ceil((inFlightBytes * share) / atOnceBytes / producers);
   const recordsAtOnce = Math.floor(atOnceBytes / recordBytes);
   const load = { type: 'flood', lanes, recordsAtOnce, recordBytes } as const;
   return Array.from({ length: producers }, () => ({ client: clientOf(on, { acks, keyed }), load }));

@@ -8,14 +8,14 @@ import type { ClientPlan, LogClient, OnRecords } from './log-client.ts';
 type Value = { readonly key?: string; readonly value: string };
 
 /** The reader reports records in groups of this size, because one clock read per record would be most of the work. */
-const toldAtOnce = 1000;
+const recordsPerReport = 1000;
 
 export async function openLogClient({ endpoints, topic, options }: ClientPlan): Promise<LogClient<readonly Value[]>> {
   const { certificates } = options;
   const tls = certificates === undefined ? undefined : readAdmin(String(certificates));
   const client = await connect({ brokers: endpoints, ...(tls && { tls }) });
   const producer = client.producer({ acks: (options['acks'] ?? 'all') as NonNullable<ProducerOptions['acks']> });
-  const hand = options['oneByOne'] === true ? handOneByOne : handBatches;
+  const hand = options['oneByOne'] === true ? consumeOneByOne : consumeBatches;
   return {
     prepare: (values) =>
       values.map((value, at) => (options['keyed'] === true ? { key: `user-${at}`, value } : { value })),
@@ -43,7 +43,7 @@ export async function openLogClient({ endpoints, topic, options }: ClientPlan): 
   };
 }
 
-async function handBatches(consumer: Consumer, onRecords: OnRecords, isOver: () => boolean): Promise<void> {
+async function consumeBatches(consumer: Consumer, onRecords: OnRecords, isOver: () => boolean): Promise<void> {
   for await (const records of consumer.batches()) {
     let bytes = 0;
     for (const { valueBytes } of records) bytes += valueBytes?.length ?? 0;
@@ -52,13 +52,13 @@ async function handBatches(consumer: Consumer, onRecords: OnRecords, isOver: () 
   }
 }
 
-async function handOneByOne(consumer: Consumer, onRecords: OnRecords, isOver: () => boolean): Promise<void> {
+async function consumeOneByOne(consumer: Consumer, onRecords: OnRecords, isOver: () => boolean): Promise<void> {
   let count = 0;
   let bytes = 0;
   for await (const record of consumer) {
     bytes += record.valueBytes?.length ?? 0;
     count += 1;
-    if (count < toldAtOnce) continue;
+    if (count < recordsPerReport) continue;
     if (bytes > 0) onRecords(count, () => textOf(record));
     count = 0;
     if (isOver()) return;

@@ -8,7 +8,7 @@ import { BrokerClient } from '../e2e/broker-client.ts';
 import { testBatch } from '../partition/batch-fixture.ts';
 
 /** Latencies since the last report. */
-export interface HonestReport {
+export interface NormalClientReport {
   readonly tookMs: readonly number[];
   readonly failed: number;
 }
@@ -21,7 +21,7 @@ let tookMs: number[] = [];
 let failed = 0;
 
 process.on('message', () => {
-  const report: HonestReport = { tookMs, failed };
+  const report: NormalClientReport = { tookMs, failed };
   process.send?.(report);
   tookMs = [];
   failed = 0;
@@ -30,7 +30,7 @@ process.once('disconnect', () => process.exit());
 
 setInterval(() => {
   const beganMs = performance.now();
-  void client.findProduced(topicId as TopicId, Number(partition), testBatch('honest').ownedBytes).then((result) => {
+  void client.findProduced(topicId as TopicId, Number(partition), testBatch('normal').ownedBytes).then((result) => {
     tookMs.push(performance.now() - beganMs);
     if (result === undefined || result.problem !== undefined) failed += 1;
   });
