@@ -29,7 +29,7 @@ const reportMs = 6_000;
 const network = clientNetwork();
 
 const quorum = await LocalQuorum.start(1, {
-  brokersAlone: brokersCount,
+  separateBrokers: brokersCount,
   settings: [`broker.catch_up_rate=${rate}`],
   flagsOf: () => (profiles === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profiles}`]),
 });

@@ -64,7 +64,7 @@ export async function runElasticCluster(options: ElasticOptions): Promise<readon
   return [...problems, ...goals.flatMap(({ isReached, text }) => (isReached ? [] : [`missed goal: ${text}`]))];
 }
 
-const nodes = { roles: 'quorum', brokersAlone: 3 } as const;
+const nodes = { roles: 'quorum', separateBrokers: 3 } as const;
 
 interface Goal {
   readonly isReached: boolean;

@@ -41,7 +41,7 @@ export interface QuorumOptions {
   /** Value of the setting node.roles for each voter. */
   readonly roles?: string;
   /** Number of nodes that are brokers, but not voters. */
-  readonly brokersAlone?: number;
+  readonly separateBrokers?: number;
   /** Additional settings of each node, as name=value. */
   readonly settings?: readonly string[];
   /** If true, all nodes accept Kafka clients. All nodes must then be brokers. */
@@ -82,12 +82,12 @@ export class LocalQuorum {
 
   /** Resolves when the quorum exists and all voters know the leader. */
   static async start(voterCount: number, options: QuorumOptions = {}): Promise<LocalQuorum> {
-    const { roles = 'quorum', brokersAlone = 0 } = options;
+    const { roles = 'quorum', separateBrokers = 0 } = options;
     const quorum = new LocalQuorum(options);
     const addresses = await Promise.all(Array.from({ length: voterCount }, (_, at) => quorum.#freeAddresses(at + 1)));
     if (options.isSecure === true) quorum.createCertificates(voterCount);
     for (const each of addresses) quorum.#add(each, addresses, roles);
-    for (let number = 1; number <= brokersAlone; number += 1)
+    for (let number = 1; number <= separateBrokers; number += 1)
       quorum.#add(await quorum.#freeAddresses(firstBroker + number), addresses, 'broker');
     for (const { process: each } of quorum.#members) each.start();
     await quorum.waitForLeader();

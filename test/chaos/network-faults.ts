@@ -56,7 +56,7 @@ function cutCompletely(cutsOf: CutsOf): Shape['begin'] {
 
 export function runNetworkFaults(options: FaultWorkloadOptions): Promise<readonly string[]> {
   return withHosts((hostOf) =>
-    runRecordsDuring((fault) => cutOne(fault, hostOf), options, { roles: 'quorum', brokersAlone: 3, hostOf }),
+    runRecordsDuring((fault) => cutOne(fault, hostOf), options, { roles: 'quorum', separateBrokers: 3, hostOf }),
   );
 }
 

@@ -49,7 +49,7 @@ export function runRecordPauses(options: FaultWorkloadOptions): Promise<readonly
       timeline.print(`${fault.fault} pauses; the last, of broker ${victim.voterId}, lasted ${lastedMs.toFixed(0)} ms`);
     return tookMs;
   };
-  return runRecordsDuring(pauseOne, options, { roles: 'quorum', brokersAlone: 3 });
+  return runRecordsDuring(pauseOne, options, { roles: 'quorum', separateBrokers: 3 });
 }
 
 function signsOf(quorum: LocalQuorum): readonly number[] {

@@ -33,7 +33,7 @@ export function runReplacedDisks(mebibytes: number, options: FaultWorkloadOption
     problems.push(...(await data.check()));
     return tookMs;
   };
-  return runRecordsDuring(injectFault, options, { roles: 'quorum', brokersAlone: brokersCount });
+  return runRecordsDuring(injectFault, options, { roles: 'quorum', separateBrokers: brokersCount });
 }
 
 export async function replaceOne(

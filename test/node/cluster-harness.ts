@@ -49,12 +49,12 @@ export class ClusterHarness {
 
   readonly #changes: HarnessChanges;
 
-  /** Starts `count` voters, and `brokersAlone` nodes that are only brokers and know the first voter. */
+  /** Starts `count` voters, and `separateBrokers` nodes that are only brokers and know the first voter. */
   constructor(
     count: number,
     seed: number,
     roles: NodeConfig['roles'] = ['quorum'],
-    brokersAlone = 0,
+    separateBrokers = 0,
     changes: HarnessChanges = {},
   ) {
     this.#changes = changes;
@@ -66,7 +66,7 @@ export class ClusterHarness {
     this.nodes = voters.map(({ voterId: id }) =>
       this.simulation.addProcess(`n${id}`, (ports) => this.#boot(ports, { ...configOf(id, voters), roles })),
     );
-    for (let id = count + 1; id <= count + brokersAlone; id += 1) {
+    for (let id = count + 1; id <= count + separateBrokers; id += 1) {
       const config: NodeConfig = { ...configOf(id, voters), roles: ['broker'], voters: voters.slice(0, 1) };
       this.nodes.push(this.simulation.addProcess(`n${id}`, (ports) => this.#boot(ports, config)));
     }

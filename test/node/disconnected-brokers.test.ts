@@ -25,7 +25,7 @@ async function writableMs(log: LogCluster, partition: number, withinMs: number):
 }
 
 test('brokers that are disconnected from each other soon continue without each other', async () => {
-  const log = await new LogCluster(31, assignments, { brokersAlone: 3 }).start();
+  const log = await new LogCluster(31, assignments, { separateBrokers: 3 }).start();
   for (const partition of [0, 1, 2]) expect(await writableMs(log, partition, 1_000)).toBeLessThan(1_000);
   const { network } = log.cluster.simulation;
   network.cut('n4', 'n5');
@@ -40,7 +40,7 @@ test('brokers that are disconnected from each other soon continue without each o
 });
 
 test('a producer that writes to one partition after another waits only once for a disconnected broker', async () => {
-  const log = await new LogCluster(32, assignments, { brokersAlone: 3 }).start();
+  const log = await new LogCluster(32, assignments, { separateBrokers: 3 }).start();
   for (const partition of [0, 1, 2]) expect(await writableMs(log, partition, 1_000)).toBeLessThan(1_000);
   // The leader of partition 1 then has no requests in flight.
   await log.cluster.run(3_000);
@@ -52,7 +52,7 @@ test('a producer that writes to one partition after another waits only once for 
 });
 
 test('a reset connection between brokers delays producers only briefly', async () => {
-  const log = await new LogCluster(33, assignments, { brokersAlone: 3 }).start();
+  const log = await new LogCluster(33, assignments, { separateBrokers: 3 }).start();
   const { network } = log.cluster.simulation;
   const random = new SimulatedRandom(7);
   const waitedMs: number[] = [];

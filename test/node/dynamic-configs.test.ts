@@ -31,9 +31,9 @@ class ConfigStage extends LogCluster {
   readonly #brokers: number;
 
   /** The topic has one partition on the brokers 1 to 3, or on the brokers 4 to 6, which are not voters. */
-  constructor(brokersAlone = 0) {
-    super(51, [brokersAlone > 0 ? [4, 5, 6] : [1, 2, 3]], { brokersAlone });
-    this.#brokers = brokersAlone > 0 ? 4 : 1;
+  constructor(separateBrokers = 0) {
+    super(51, [separateBrokers > 0 ? [4, 5, 6] : [1, 2, 3]], { separateBrokers });
+    this.#brokers = separateBrokers > 0 ? 4 : 1;
   }
 
   async ofCluster(configs: Readonly<Record<string, string>>): Promise<void> {

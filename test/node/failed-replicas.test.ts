@@ -43,7 +43,7 @@ function nodeOf({ cluster: whole }: LogCluster, node: number): SimulatedProcess 
 }
 
 test('P12: when only a replica with lost records is left, it leads after a requested unclean election, and not before', async () => {
-  const log = await new LogCluster(51, [[4, 5]], { brokersAlone: 2 }).start();
+  const log = await new LogCluster(51, [[4, 5]], { separateBrokers: 2 }).start();
   for (const text of texts) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   // Waits until the new leader knows the high watermark and has removed the other replica from the in-sync set.
   for (const node of [5, 4]) {
@@ -64,7 +64,7 @@ test('P12: when only a replica with lost records is left, it leads after a reque
 });
 
 test('M15: a replica whose log is closed for lack of space does not count as a leader, even after a requested election', async () => {
-  const log = await new LogCluster(52, [[4]], { brokersAlone: 1 }).start();
+  const log = await new LogCluster(52, [[4]], { separateBrokers: 1 }).start();
   expect(await log.produce(4, 0, testBatch('a'))).toMatchObject({ problem: undefined });
   const { disk } = nodeOf(log, 4);
   const { knobs } = disk;

@@ -19,7 +19,7 @@ function fill(log: LogCluster, node: number, leftBytes = Number.NEGATIVE_INFINIT
 const lives = (log: LogCluster, node: number): number | undefined => log.cluster.nodes[node - 1]?.starts;
 
 test('a leader with a full disk lets another replica lead, and leads again when it has space', async () => {
-  const log = await new LogCluster(41, [[4, 5, 6]], { brokersAlone: 3 }).start();
+  const log = await new LogCluster(41, [[4, 5, 6]], { separateBrokers: 3 }).start();
   for (const text of ['a', 'b']) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   const makeRoom = fill(log, 4);
   expect(await log.tryProduce(4, 0, testBatch('c'))).toMatchObject({ problem: { error: 'outcome-unknown' } });
@@ -35,7 +35,7 @@ test('a leader with a full disk lets another replica lead, and leads again when 
 });
 
 test('a single replica loses nothing with a full disk, and recovers automatically', async () => {
-  const log = await new LogCluster(42, [[4], [4]], { brokersAlone: 1 }).start();
+  const log = await new LogCluster(42, [[4], [4]], { separateBrokers: 1 }).start();
   for (const text of ['a', 'b']) await log.produce(4, 0, testBatch(text));
   expect(await log.produce(4, 1, testBatch('other'))).toMatchObject({ problem: undefined });
   // The broker writes some files after the acknowledgement.
@@ -54,7 +54,7 @@ test('a single replica loses nothing with a full disk, and recovers automaticall
 });
 
 test('a follower with a full disk leaves the in-sync replicas, and catches up when it has space', async () => {
-  const log = await new LogCluster(43, [[4, 5, 6]], { brokersAlone: 3 }).start();
+  const log = await new LogCluster(43, [[4, 5, 6]], { separateBrokers: 3 }).start();
   await log.produce(4, 0, testBatch('a'));
   const makeRoom = fill(log, 6);
   for (const text of ['b', 'c'])
@@ -71,7 +71,7 @@ test('a follower with a full disk leaves the in-sync replicas, and catches up wh
 const littleBytes = 20_000;
 
 test('a broker with little disk space accepts no records, and serves everything else', async () => {
-  const log = await new LogCluster(44, [[4], [4]], { brokersAlone: 1 }).start();
+  const log = await new LogCluster(44, [[4], [4]], { separateBrokers: 1 }).start();
   for (const text of ['a', 'b']) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   const makeRoom = fill(log, 4, littleBytes);
   await log.cluster.run(2_000);
@@ -90,7 +90,7 @@ test('a broker with little disk space accepts no records, and serves everything 
 });
 
 test('a replica on a broker with space takes over; when all brokers are almost full, the last one serves reads', async () => {
-  const log = await new LogCluster(45, [[4, 5]], { brokersAlone: 2 }).start();
+  const log = await new LogCluster(45, [[4, 5]], { separateBrokers: 2 }).start();
   await log.produce(4, 0, testBatch('a'));
   const makeRoom = [fill(log, 4, littleBytes)];
   await log.cluster.run(3_000);

@@ -34,18 +34,26 @@ export class LogCluster {
   topicId: TopicId | undefined;
   readonly #assignments: readonly (readonly number[])[];
   readonly #configs: Readonly<Record<string, string>>;
-  readonly #hasBrokersAlone: boolean;
+  readonly #hasSeparateBrokers: boolean;
 
-  /** Starts three nodes with both roles, or three voters and `brokersAlone` brokers with the ids from 4. */
+  /** Starts three nodes with both roles, or three voters and `separateBrokers` brokers with the ids from 4. */
   constructor(
     seed: number,
     assignments: readonly (readonly number[])[] = [[1], [2], [3]],
-    { brokersAlone = 0, configs = {} }: { brokersAlone?: number; configs?: Readonly<Record<string, string>> } = {},
+    {
+      separateBrokers = 0,
+      configs = {},
+    }: { separateBrokers?: number; configs?: Readonly<Record<string, string>> } = {},
   ) {
     this.#assignments = assignments;
     this.#configs = configs;
-    this.#hasBrokersAlone = brokersAlone > 0;
-    this.cluster = new ClusterHarness(3, seed, brokersAlone > 0 ? ['quorum'] : ['quorum', 'broker'], brokersAlone);
+    this.#hasSeparateBrokers = separateBrokers > 0;
+    this.cluster = new ClusterHarness(
+      3,
+      seed,
+      separateBrokers > 0 ? ['quorum'] : ['quorum', 'broker'],
+      separateBrokers,
+    );
   }
 
   /** Creates a topic with its partitions on the given brokers, and waits until they are in sync. */
@@ -54,7 +62,7 @@ export class LogCluster {
     const isUp = (at: number): boolean => whole.running[at] !== undefined;
     await whole.run(5_000, () => whole.nodes.every((_, at) => isUp(at)));
     // A broker that registers late would not lead the partitions that it should lead.
-    const brokers = whole.running.slice(this.#hasBrokersAlone ? 3 : 0);
+    const brokers = whole.running.slice(this.#hasSeparateBrokers ? 3 : 0);
     await whole.run(5_000, () => brokers.every((broker) => broker?.isServing));
     for (let tries = 0; tries < 50 && this.topicId === undefined; tries += 1) {
       await whole.run(200);

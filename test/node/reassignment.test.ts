@@ -57,7 +57,7 @@ function logCount({ cluster }: LogCluster, node: number): number {
 }
 
 test('E4: all records move to other brokers, and the old broker deletes its log after the end of the move', async () => {
-  const log = await new LogCluster(71, [[4]], { brokersAlone: 3 }).start();
+  const log = await new LogCluster(71, [[4]], { separateBrokers: 3 }).start();
   for (const text of texts) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   log.cluster.nodes[4]?.powerCut();
   await log.cluster.run(5_000);
@@ -90,7 +90,7 @@ test('E4: all records move to other brokers, and the old broker deletes its log 
 });
 
 test('a draining broker gives its replicas to other brokers, and stops when it is removed', async () => {
-  const log = await new LogCluster(72, [[4, 5]], { brokersAlone: 3 }).start();
+  const log = await new LogCluster(72, [[4, 5]], { separateBrokers: 3 }).start();
   const { cluster } = log;
   for (const text of texts) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   const drain = [drainBrokerRequestCodec, drainBrokerResponseCodec] as const;

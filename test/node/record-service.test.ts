@@ -100,7 +100,7 @@ test('records published through one node are read through any other, in order pe
 });
 
 test('nodes without the broker role forward records too', async () => {
-  const log = await new LogCluster(12, [[4], [5]], { brokersAlone: 2 }).start();
+  const log = await new LogCluster(12, [[4], [5]], { separateBrokers: 2 }).start();
   await log.cluster.call(1, 'RecordService/Publish', publishCodecs, callOf([textRecord('x')], 1));
   const { records } = await read(log, 2);
   expect(records).toMatchObject([{ partition: 1, offset: 0, value: 'x' }]);

@@ -12,7 +12,7 @@ const mended = 'said: repaired a damaged part of a log from another replica';
 const sent = Array.from({ length: 30 }, (_, at) => `r${at}-`.padEnd(500, 'x'));
 
 async function written(seed: number, assignment: readonly number[]): Promise<LogCluster> {
-  const log = await new LogCluster(seed, [assignment], { brokersAlone: assignment.length }).start();
+  const log = await new LogCluster(seed, [assignment], { separateBrokers: assignment.length }).start();
   for (const text of sent) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   return log;
 }
@@ -63,7 +63,7 @@ test('a complete segment file that is missing after a restart is restored', asyn
 
 test('the last in-sync replica leads again after it is repaired from another replica', async () => {
   const configs = { 'min.insync.replicas': '1' };
-  const log = await new LogCluster(35, [[4, 5]], { brokersAlone: 2, configs }).start();
+  const log = await new LogCluster(35, [[4, 5]], { separateBrokers: 2, configs }).start();
   for (const text of sent) await log.produce(4, 0, testBatch(text));
   log.cluster.nodes[4]?.powerCut();
   await log.cluster.run(5_000);
@@ -103,7 +103,7 @@ test('a range that no replica can repair does not block other repairs', async ()
     [4, 6],
   ];
   const configs = { 'min.insync.replicas': '1' };
-  const log = await new LogCluster(36, assignments, { brokersAlone: 3, configs }).start();
+  const log = await new LogCluster(36, assignments, { separateBrokers: 3, configs }).start();
   for (const partition of assignments.keys())
     for (const text of sent.slice(0, 10)) await log.produce(4, partition, testBatch(text));
   // Three partitions cannot be repaired, because their other replica is stopped.

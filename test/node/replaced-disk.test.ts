@@ -56,7 +56,7 @@ async function electUnclean(log: LogCluster): Promise<void> {
 }
 
 test('M17, M19: a broker with an empty disk gets its replica back from a replica that has all records', async () => {
-  const log = await new LogCluster(61, [[6, 4, 5]], { brokersAlone: 3 }).start();
+  const log = await new LogCluster(61, [[6, 4, 5]], { separateBrokers: 3 }).start();
   for (const text of texts) expect(await log.produce(6, 0, testBatch(text))).toMatchObject({ problem: undefined });
   await stop(log, 5, 4, 6);
   nodeOf(log, 6).disk.replace();
@@ -76,7 +76,7 @@ test('M17, M19: a broker with an empty disk gets its replica back from a replica
 });
 
 test('M19: after the loss of all disks of a partition, an operator accepts the loss and the partition is used again', async () => {
-  const log = await new LogCluster(62, [[4]], { brokersAlone: 1 }).start();
+  const log = await new LogCluster(62, [[4]], { separateBrokers: 1 }).start();
   for (const text of texts) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   await stop(log, 4);
   nodeOf(log, 4).disk.replace();
@@ -91,7 +91,7 @@ test('M19: after the loss of all disks of a partition, an operator accepts the l
 });
 
 test('M17: without its folder of partition logs, the last in-sync replica does not lead, and no other replica loses records', async () => {
-  const log = await new LogCluster(63, [[4, 5]], { brokersAlone: 2 }).start();
+  const log = await new LogCluster(63, [[4, 5]], { separateBrokers: 2 }).start();
   for (const text of texts) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   await stop(log, 5, 4);
   await moveFolder(log, 4, logFolder, savedFolder);
@@ -108,7 +108,7 @@ test('M17: without its folder of partition logs, the last in-sync replica does n
 });
 
 test('M17: a replica leads again with all records when its folder of partition logs returns', async () => {
-  const log = await new LogCluster(64, [[4, 5]], { brokersAlone: 2 }).start();
+  const log = await new LogCluster(64, [[4, 5]], { separateBrokers: 2 }).start();
   await stop(log, 5);
   for (const text of texts) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   await stop(log, 4);

@@ -53,7 +53,7 @@ test('P12: a replicated topic has a leader after a power failure of all brokers,
 /** The brokers 4 and 5 are not voters. Both brokers have acknowledged all records, but have not flushed them. */
 async function twoBrokers(seed: number) {
   const replicated = { ...configs, 'min.insync.replicas': '2' };
-  const log = await new LogCluster(seed, [[4, 5]], { brokersAlone: 2, configs: replicated }).start();
+  const log = await new LogCluster(seed, [[4, 5]], { separateBrokers: 2, configs: replicated }).start();
   for (const text of texts) expect(await log.produce(4, 0, testBatch(text))).toMatchObject({ problem: undefined });
   const [, , , leader, follower] = log.cluster.nodes;
   assert(leader !== undefined && follower !== undefined, 'there are five nodes');

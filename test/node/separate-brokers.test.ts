@@ -21,7 +21,7 @@ async function write(log: LogCluster, brokers: readonly number[], text: string, 
 }
 
 test('a broker joins its cluster through the address of one voter, and continues when that voter stops', async () => {
-  const log = await new LogCluster(21, [[4, 5]], { brokersAlone: 2 }).start();
+  const log = await new LogCluster(21, [[4, 5]], { separateBrokers: 2 }).start();
   expect(await log.produce(4, 0, testBatch('a'))).toMatchObject({ problem: undefined, baseOffset: 0 });
   expect(await log.fetch(4, 0, 0)).toMatchObject({ highWatermark: 1, problem: undefined });
   log.cluster.nodes[0]?.crash();
@@ -37,7 +37,7 @@ test('a broker joins its cluster through the address of one voter, and continues
 });
 
 test('a broker-only node describes the quorum, and forwards voter requests to a voter', async () => {
-  const log = await new LogCluster(22, [[4]], { brokersAlone: 1 }).start();
+  const log = await new LogCluster(22, [[4]], { separateBrokers: 1 }).start();
   const { cluster: whole } = log;
   const quorum = await whole.call(
     4,
@@ -71,7 +71,7 @@ test('a broker-only node describes the quorum, and forwards voter requests to a 
 test('P1: four of five replicas may stop one after another, and the last one has all records and accepts new ones', async () => {
   const ids = [4, 5, 6, 7, 8];
   const configs = { 'min.insync.replicas': '1' };
-  const log = await new LogCluster(23, [ids], { brokersAlone: 5, configs }).start();
+  const log = await new LogCluster(23, [ids], { separateBrokers: 5, configs }).start();
   const { nodes } = log.cluster;
   const sent: string[] = [];
   const left = [...ids];
@@ -95,7 +95,7 @@ test('P1: four of five replicas may stop one after another, and the last one has
 
 test('P12: with unclean elections a replica with missing records leads when no other can, and reports possible loss', async () => {
   const configs = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' };
-  const log = await new LogCluster(24, [[4, 5]], { brokersAlone: 2, configs }).start();
+  const log = await new LogCluster(24, [[4, 5]], { separateBrokers: 2, configs }).start();
   const { nodes, simulation } = log.cluster;
   const told = (): number =>
     simulation.world.reached.get('said: records of a partition may be lost because of an unclean leader election');
@@ -116,7 +116,10 @@ test('P12: with unclean elections a replica with missing records leads when no o
 });
 
 test('P12: without unclean elections the partition waits for a replica with all records', async () => {
-  const log = await new LogCluster(25, [[4, 5]], { brokersAlone: 2, configs: { 'min.insync.replicas': '1' } }).start();
+  const log = await new LogCluster(25, [[4, 5]], {
+    separateBrokers: 2,
+    configs: { 'min.insync.replicas': '1' },
+  }).start();
   const { nodes } = log.cluster;
   await write(log, [4], 'both');
   nodes[4]?.powerCut();
@@ -131,7 +134,7 @@ test('P12: without unclean elections the partition waits for a replica with all 
 });
 
 test('P14: acks=leader may lose an acknowledged record; acks=all does not acknowledge that record', async () => {
-  const log = await new LogCluster(26, [[4, 5, 6]], { brokersAlone: 3 }).start();
+  const log = await new LogCluster(26, [[4, 5, 6]], { separateBrokers: 3 }).start();
   const { nodes, simulation } = log.cluster;
   await write(log, [4], 'all-have-it');
   // The followers receive no messages for a moment, and must stay in the in-sync set.

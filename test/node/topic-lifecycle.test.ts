@@ -186,7 +186,7 @@ test('any node describes the replicas of every broker, and names brokers that do
 });
 
 test('the log level of a node is set through any other node, also for a voter without partitions', async () => {
-  const log = await new LogCluster(37, [[4]], { brokersAlone: 1 }).start();
+  const log = await new LogCluster(37, [[4]], { separateBrokers: 1 }).start();
   const codecs = [logLevelRequestCodec, logLevelResponseCodec] as const;
   const component = 'broker' as const;
   for (const id of [2, 4])

@@ -302,7 +302,7 @@ test('without a leader of the quorum, commands show the metadata and the records
 });
 
 test('brokers that are not voters also show their metadata while the quorum has no leader', async () => {
-  const { cluster } = await new LogCluster(24, [[4]], { brokersAlone: 3 }).start();
+  const { cluster } = await new LogCluster(24, [[4]], { separateBrokers: 3 }).start();
   for (const voter of cluster.nodes.slice(1, 3)) voter.crash();
   await cluster.run(3_000);
   const brokers = ['n4:7081', 'n5:7081', 'n6:7081'];
