@@ -206,10 +206,10 @@ describe('cluster', () => {
     expect(well.failure).toBeUndefined();
     expect(well.stdout).toContain('WARNING BROKER_FENCED');
     cluster.quorum = { ...cluster.quorum, leaderId: undefined };
-    const ill = await cluster.run((context) => clusterHealth(context));
-    expect(failureOf(ill).exit).toBe('failed');
-    expect(ill.stdout).toContain('CRITICAL NO_LEADER');
-    expect(ill.stdout).toContain('next: ');
+    const unhealthy = await cluster.run((context) => clusterHealth(context));
+    expect(failureOf(unhealthy).exit).toBe('failed');
+    expect(unhealthy.stdout).toContain('CRITICAL NO_LEADER');
+    expect(unhealthy.stdout).toContain('next: ');
   });
 });
 

@@ -31,7 +31,7 @@ function change(revision: number, parts: Partial<MetadataChange>): MetadataChang
   return { ...nothing, isRestart: false, isComplete: true, revision: logIndex(revision), ...parts };
 }
 
-function knowing(...topics: KnownTopic[]): ClusterView {
+function viewWith(...topics: KnownTopic[]): ClusterView {
   const view = new ClusterView();
   view.onChange(change(10, { isRestart: true, brokers, topics }));
   return view;
@@ -39,7 +39,7 @@ function knowing(...topics: KnownTopic[]): ClusterView {
 
 describe('the metadata of the client', () => {
   test('uses the leader with the greater epoch', () => {
-    const view = knowing(topicLedBy(1, 5));
+    const view = viewWith(topicLedBy(1, 5));
     const hint = { brokerId: brokerId(2), endpoint: 'b2:7091' };
     expect(view.onHint({ topicId: id, partition: 0 }, { ...hint, leaderEpoch: leaderEpoch(5) })).toBe(false);
     expect(view.onHint({ topicId: id, partition: 0 }, { ...hint, leaderEpoch: leaderEpoch(7) })).toBe(true);
@@ -51,7 +51,7 @@ describe('the metadata of the client', () => {
 
   test('is replaced by new complete metadata, except for newer leaders from error hints', () => {
     const other = topicId('b'.repeat(32));
-    const view = knowing(topicLedBy(1, 5), { ...topicLedBy(1, 1, 1, other), name: 'old' });
+    const view = viewWith(topicLedBy(1, 5), { ...topicLedBy(1, 1, 1, other), name: 'old' });
     const place = { topicId: id, partition: 0 };
     view.onHint(place, { brokerId: brokerId(2), endpoint: 'b2:7091', leaderEpoch: leaderEpoch(7) });
     view.onChange(change(20, { isRestart: true, isComplete: false, brokers, topics: [topicLedBy(1, 6)] }));
@@ -64,7 +64,7 @@ describe('the metadata of the client', () => {
   });
 
   test('drops an incomplete update when its watch ends', () => {
-    const view = knowing(topicLedBy(1, 5));
+    const view = viewWith(topicLedBy(1, 5));
     view.onChange(change(20, { isRestart: true, isComplete: false }));
     view.onWatchLost();
     view.onChange(change(11, {}));
@@ -73,7 +73,7 @@ describe('the metadata of the client', () => {
 
   test('maps a name to the next topic with that name, in any order of deletions', () => {
     const next = topicId('b'.repeat(32));
-    const view = knowing(topicLedBy(1, 5));
+    const view = viewWith(topicLedBy(1, 5));
     view.onReply({ brokers, topics: [topicLedBy(2, 1, 3, next)], revision: logIndex(12) });
     expect(view.findTopicById(id)).toBeUndefined();
     view.onChange(change(11, { removedTopicIds: [id] }));
@@ -83,7 +83,7 @@ describe('the metadata of the client', () => {
 
   test('does not restore a deleted topic from a delayed reply', () => {
     const next = topicId('b'.repeat(32));
-    const view = knowing(topicLedBy(1, 5));
+    const view = viewWith(topicLedBy(1, 5));
     view.onChange(change(12, { removedTopicIds: [id], topics: [topicLedBy(2, 1, 3, next)] }));
     view.onReply({ brokers, topics: [topicLedBy(1, 5)], revision: logIndex(11) });
     expect(view.findTopic('orders')?.topicId).toBe(next);
@@ -91,7 +91,7 @@ describe('the metadata of the client', () => {
   });
 
   test('keeps a topic from a reply when the watch restarts at a node that is behind', () => {
-    const view = knowing();
+    const view = viewWith();
     view.onReply({ brokers, topics: [topicLedBy(1, 5)], revision: logIndex(20) });
     view.onChange(change(15, { isRestart: true, brokers }));
     expect(view.findTopic('orders')?.topicId).toBe(id);
@@ -100,7 +100,7 @@ describe('the metadata of the client', () => {
   });
 
   test('keeps added partitions when a node sends older metadata', () => {
-    const view = knowing(topicLedBy(1, 5, 2));
+    const view = viewWith(topicLedBy(1, 5, 2));
     view.onReply({ brokers, topics: [topicLedBy(1, 5, 4)], revision: logIndex(12) });
     view.onChange(change(11, { topics: [topicLedBy(1, 5, 2)] }));
     expect(view.findTopic('orders')?.partitions).toHaveLength(4);

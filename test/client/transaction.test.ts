@@ -106,11 +106,11 @@ test('a transaction without a valid offset commit writes no records', async () =
   await write('parcels', ['a']);
   await client.admin().topics.create('labels');
   const consumer = client.consumer({ group: 'packers', topics: ['parcels'] });
-  const parcel = await consumer.next();
-  if (parcel === undefined) throw new Error('the topic has a record');
+  const received = await consumer.next();
+  if (received === undefined) throw new Error('the topic has a record');
   await client.admin().groups.resetOffsets('packers', 'earliest', { partitions: [{ topic: 'parcels' }], force: true });
   const packed = client.transaction((transaction) => {
-    transaction.commit(consumer, parcel);
+    transaction.commit(consumer, received);
     transaction.send('labels', { value: 'a' });
   });
   await expect(packed).rejects.toMatchObject({ mayHaveHappened: false, action: 'rejoin-group' });

@@ -16,8 +16,8 @@ const bench = new ProcessFixture();
 afterAll(() => bench.stopAll());
 
 test('version prints one line for people and JSON for programs', async () => {
-  const forPeople = await bench.run(['version']);
-  expect(forPeople.stdout).toMatch(/^odradek \d+\.\d+\.\d+ \(API odradek\.v1; Node\.js [\d.]+, \w+-\w+\)\n$/);
+  const asText = await bench.run(['version']);
+  expect(asText.stdout).toMatch(/^odradek \d+\.\d+\.\d+ \(API odradek\.v1; Node\.js [\d.]+, \w+-\w+\)\n$/);
   const forPrograms = await bench.run(['version', '-o', 'json']);
   expect(JSON.parse(forPrograms.stdout)).toMatchObject({ apiPackages: ['odradek.v1'] });
 });
@@ -51,11 +51,11 @@ test('a command group without a command prints its help and is a usage error', a
 
 test('an unreachable address is reported with what to type next, for people and for programs', async () => {
   const unused = `127.0.0.1:${await freePort()}`;
-  const forPeople = await bench.run(['-b', unused, 'quorum', 'status']);
-  expect(forPeople.exitCode).toBe(6);
-  expect(forPeople.stdout).toBe('');
-  expect(forPeople.stderr).toContain(`no node answers at ${unused} (connect ECONNREFUSED ${unused})`);
-  expect(forPeople.stderr).toContain('make quorum');
+  const asText = await bench.run(['-b', unused, 'quorum', 'status']);
+  expect(asText.exitCode).toBe(6);
+  expect(asText.stdout).toBe('');
+  expect(asText.stderr).toContain(`no node answers at ${unused} (connect ECONNREFUSED ${unused})`);
+  expect(asText.stderr).toContain('make quorum');
   const forPrograms = await bench.run(['quorum', 'status', '-o', 'json'], { ODRADEK_BROKERS: unused });
   expect(forPrograms.exitCode).toBe(6);
   expect(JSON.parse(forPrograms.stderr)).toMatchObject({ error: { exit: 'unavailable', exitCode: 6 } });

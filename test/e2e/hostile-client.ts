@@ -333,7 +333,7 @@ async function resetInALoop({ endpoint, method }: Target, calls: number): Promis
 export async function slowloris(
   { endpoint, method }: Target,
   connections: number,
-  patienceMs: number,
+  timeoutMs: number,
 ): Promise<Endings> {
   const tally = new Tally();
   const unfinished = frame(frameTypes.headers, 0, 1, headerBlock(callHeaders(method, endpoint)));
@@ -341,10 +341,10 @@ export async function slowloris(
     const connection = await RawConnection.open(endpoint);
     const slowly = index % 2 === 0 ? preface : unfinished;
     if (index % 2 === 1) await connection.write(hello);
-    const stopAtMs = performance.now() + patienceMs;
+    const stopAtMs = performance.now() + timeoutMs;
     for (let at = 0; at < slowly.length - 1 && performance.now() < stopAtMs && !connection.isClosed; at += 1) {
       await connection.write(slowly.subarray(at, at + 1));
-      await connection.closesWithin(patienceMs / slowly.length);
+      await connection.closesWithin(timeoutMs / slowly.length);
     }
     tally.count((await connection.closesWithin(Math.max(0, stopAtMs - performance.now()))) ? 'closed' : 'left open');
     connection.destroy();

@@ -141,17 +141,17 @@ export class ServingNode extends ServingProcess {
 
   /** The API endpoint of the node as host:port. */
   get api(): string {
-    return this.#saidOnStart('api');
+    return this.#fromStartLog('api');
   }
 
   /** The HTTP endpoint as host:port. */
   get http(): string {
-    return this.#saidOnStart('http');
+    return this.#fromStartLog('http');
   }
 
   /** The endpoint for Kafka clients as host:port. */
   get kafka(): string {
-    return this.#saidOnStart('kafka');
+    return this.#fromStartLog('kafka');
   }
 
   /**
@@ -175,7 +175,7 @@ export class ServingNode extends ServingProcess {
     return Number(line?.slice(name.length));
   }
 
-  #saidOnStart(fact: string): string {
+  #fromStartLog(fact: string): string {
     return String(this.events.find(({ msg }) => msg === 'the node serves')?.[fact]);
   }
 }

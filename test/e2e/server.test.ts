@@ -144,9 +144,9 @@ const freePorts = ['--set', 'api.listen=127.0.0.1:0', '--set', 'peer.listen=127.
 test.each(['api.listen', 'peer.listen'])(
   'a port in use at %s is reported by name, with what to do',
   async (setting) => {
-    const squatter = createServer().listen(0, '127.0.0.1');
-    await once(squatter, 'listening');
-    const address = squatter.address();
+    const otherServer = createServer().listen(0, '127.0.0.1');
+    await once(otherServer, 'listening');
+    const address = otherServer.address();
     const taken = typeof address === 'object' ? `127.0.0.1:${address?.port}` : '';
     const { exitCode, stderr } = await bench.run([
       'server',
@@ -156,7 +156,7 @@ test.each(['api.listen', 'peer.listen'])(
       '--set',
       `${setting}=${taken}`,
     ]);
-    squatter.close();
+    otherServer.close();
     expect(exitCode).toBe(4);
     expect(stderr).toContain(`odradek: another process uses ${taken}`);
     expect(stderr).toContain('--set api.listen=');

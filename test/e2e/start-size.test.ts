@@ -45,7 +45,7 @@ test('a node loads no code of the commands and the client', () => {
 });
 
 /** Prints the names of the chunks whose compiled code the next process would reject. */
-const tellRejected = `
+const printRejected = `
   const { readdirSync, readFileSync } = require('node:fs');
   const { Script } = require('node:vm');
   const [folder, compiled] = process.argv.slice(1);
@@ -71,8 +71,8 @@ test('a node stores its compiled code, and the next start uses it', async () => 
     node.kill();
     await ended;
     const [name = ''] = readdirSync(compiled);
-    const told = spawnSync(process.execPath, ['-e', tellRejected, copy, join(compiled, name)], { encoding: 'utf8' });
-    expect(told).toMatchObject({ stdout: '[]\n', stderr: '' });
+    const result = spawnSync(process.execPath, ['-e', printRejected, copy, join(compiled, name)], { encoding: 'utf8' });
+    expect(result).toMatchObject({ stdout: '[]\n', stderr: '' });
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }

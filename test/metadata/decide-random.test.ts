@@ -19,10 +19,10 @@ const act: fc.Arbitrary<Act> = fc.oneof(
       partitionCount: fc.integer({ min: 1, max: 4 }),
       replicationFactor: fc.integer({ min: 1, max: 4 }),
     }),
-    (wish) => createTopic(wish.name, wish),
+    (input) => createTopic(input.name, input),
   ),
-  asked(fc.record({ name, partitionCount: fc.integer({ min: 1, max: 6 }) }), (wish) =>
-    updateTopic(wish.name, { partitionCount: wish.partitionCount }),
+  asked(fc.record({ name, partitionCount: fc.integer({ min: 1, max: 6 }) }), (input) =>
+    updateTopic(input.name, { partitionCount: input.partitionCount }),
   ),
   asked(fc.tuple(name, fc.constantFrom('1', '2', undefined)), ([topic, value]) =>
     updateTopic(topic, { configs: [{ name: 'retention.ms', value }] }),
@@ -69,8 +69,8 @@ const act: fc.Arbitrary<Act> = fc.oneof(
     partitions: [],
     validateOnly: false,
   })),
-  asked(fc.record({ name, replicationFactor: fc.integer({ min: 1, max: 4 }) }), (wish) =>
-    updateTopic(wish.name, { replicationFactor: wish.replicationFactor }),
+  asked(fc.record({ name, replicationFactor: fc.integer({ min: 1, max: 4 }) }), (input) =>
+    updateTopic(input.name, { replicationFactor: input.replicationFactor }),
   ),
   asked(fc.tuple(name, fc.option(fc.shuffledSubarray([1, 2, 3, 4]), { nil: undefined })), ([topic, numbers]) => ({
     type: 'alter-reassignments',
@@ -153,9 +153,9 @@ function describeImage(image: DecisionHarness['image']): unknown {
   return { ...position, records: [...records], requests: [...requests], brokers: [...image.brokers.values()] };
 }
 
-function asked<Wish>(wishes: fc.Arbitrary<Wish>, commandOf: (wish: Wish) => MetadataCommand): fc.Arbitrary<Act> {
-  return wishes.map((wish) => (stage: DecisionHarness) => {
-    stage.request(commandOf(wish));
+function asked<Input>(inputs: fc.Arbitrary<Input>, commandOf: (input: Input) => MetadataCommand): fc.Arbitrary<Act> {
+  return inputs.map((input) => (stage: DecisionHarness) => {
+    stage.request(commandOf(input));
   });
 }
 

@@ -8,7 +8,7 @@ type Plan = Pick<Mutant, 'id' | 'bug' | 'file' | 'find' | 'replace' | 'breaks'>;
 const page = 'src/api/server/list-page.ts';
 const watch = 'src/api/metadata/watch.ts';
 const history = 'src/api/metadata/watch.ts';
-const door = 'src/api/metadata/client.ts';
+const metadataClient = 'src/api/metadata/client.ts';
 
 const plans: readonly Plan[] = [
   {
@@ -70,7 +70,7 @@ const plans: readonly Plan[] = [
   {
     id: 'A08',
     bug: 'a read does not wait for changes that were acknowledged before it',
-    file: door,
+    file: metadataClient,
     find: 'if (current.value > wanted) wanted = current.value;',
     replace: '',
     breaks: /a linearizable read waits for changes/,
@@ -78,7 +78,7 @@ const plans: readonly Plan[] = [
   {
     id: 'A09',
     bug: 'each attempt of a request has a new request id',
-    file: door,
+    file: metadataClient,
     find: 'const id = requestId ?? uniqueIdFromBytes(this.#random.bytes(16));',
     replace: 'const id = uniqueIdFromBytes(this.#random.bytes(16));',
     breaks: /a repeated request with the same|a topic is created once when several/,
@@ -86,7 +86,7 @@ const plans: readonly Plan[] = [
   {
     id: 'A10',
     bug: 'a node answers with older metadata than the client has seen',
-    file: door,
+    file: metadataClient,
     find: 'let wanted = logIndex(metadataRevision ?? 0);',
     replace: 'let wanted = logIndex((metadataRevision ?? 0) * 0);',
     breaks: /a caller never gets older metadata|has seen more than this node has|a watcher with a newer revision/,

@@ -361,7 +361,7 @@ export const partitionMutants: readonly Mutant[] = [
     breaks: /P20: late messages of an earlier placement|P6: an electable replica/,
   },
   {
-    id: 'P-aside-alone',
+    id: 'P-failed-alone',
     bug: 'the only in-sync replica reports a failure after a read error of its disk',
     file: 'src/partition/partition.ts',
     find: 'return failure === undefined && hasOtherInSync(core) ?',

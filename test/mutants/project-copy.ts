@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { plant, type Mutant } from './mutant.ts';
 
 export const repositoryRoot = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
-const workshopRoot = join(repositoryRoot, 'build/mutants');
+const copiesRoot = join(repositoryRoot, 'build/mutants');
 const copiedFolders = ['src', 'test', 'proto'];
 const copiedFiles = ['package.json', 'tsconfig.json', 'vitest.config.ts'];
 
@@ -17,7 +17,7 @@ const copiedFiles = ['package.json', 'tsconfig.json', 'vitest.config.ts'];
  * source.
  */
 export function copyProjectWith(mutant: Mutant): string {
-  const folder = join(workshopRoot, mutant.id);
+  const folder = join(copiesRoot, mutant.id);
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   for (const name of copiedFolders) linkTree(join(repositoryRoot, name), join(folder, name));

@@ -49,8 +49,8 @@ class ConfigStage extends LogCluster {
   }
 
   async newTopic(name: string) {
-    const unsaid = { partitionCount: undefined, replicationFactor: undefined };
-    const request = { command: topicNamed(name, unsaid), requestId: undefined };
+    const unspecified = { partitionCount: undefined, replicationFactor: undefined };
+    const request = { command: topicNamed(name, unspecified), requestId: undefined };
     return this.cluster.call(2, 'TopicService/CreateTopic', create, request);
   }
 

@@ -9,7 +9,7 @@ import { testBatch } from '../partition/batch-fixture.ts';
 import { LogCluster } from './log-cluster.ts';
 
 const texts = Array.from({ length: 20 }, (_, at) => `record-${at}`);
-const saidLoss = 'said: records of a partition may be lost because of an unclean leader election';
+const lossLogLine = 'said: records of a partition may be lost because of an unclean leader election';
 
 async function elect(log: LogCluster) {
   const topic = { by: 'name', name: 'orders', topicId: undefined } as const;
@@ -55,10 +55,10 @@ test('P12: when only a replica with lost records is left, it leads after a reque
   await log.cluster.run(20_000);
   const { reached } = log.cluster.simulation.world;
   expect(await log.tryProduce(4, 0)).toMatchObject({ problem: { error: 'leader-not-available' } });
-  expect(reached.get(saidLoss)).toBe(0);
+  expect(reached.get(lossLogLine)).toBe(0);
   expect(await elect(log)).toMatchObject({ electedCount: 1, impossible: [] });
   await log.cluster.run(5_000);
-  expect(reached.get(saidLoss)).toBe(1);
+  expect(reached.get(lossLogLine)).toBe(1);
   expect(await log.tryProduce(4, 0, testBatch('after'))).toMatchObject({ problem: undefined });
   expect(await log.recordTexts(4, 0)).toEqual(['after']);
 });

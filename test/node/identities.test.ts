@@ -15,9 +15,9 @@ function startWith(broker: Identity, caller: Identity = { type: 'admin', name: '
 }
 
 test('a broker joins with its own certificate, and not with the certificate of another broker', async () => {
-  const honest = startWith(node(2, 'broker'));
-  await honest.run(10_000, () => honest.running[1]?.isServing === true);
-  expect(honest.running[1]?.isServing).toBe(true);
+  const correctNode = startWith(node(2, 'broker'));
+  await correctNode.run(10_000, () => correctNode.running[1]?.isServing === true);
+  expect(correctNode.running[1]?.isServing).toBe(true);
 
   const impostor = startWith(node(3, 'broker'));
   await impostor.run(10_000);

@@ -69,8 +69,8 @@ export class LogCluster {
       const assignments = this.#assignments.map((ids) => ids.map(brokerId));
       // The records of test batches have timestamps of the year 1970.
       const configs = configChanges({ 'retention.ms': '-1', ...this.#configs });
-      const unsaid = { partitionCount: undefined, replicationFactor: undefined };
-      const command = topicNamed('orders', { ...unsaid, assignments, configs });
+      const unspecified = { partitionCount: undefined, replicationFactor: undefined };
+      const command = topicNamed('orders', { ...unspecified, assignments, configs });
       const answer = await whole.callUnary(
         1,
         'odradek.v1.TopicService/CreateTopic',

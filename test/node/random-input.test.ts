@@ -22,19 +22,19 @@ const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 const sessions = Array.from({ length: 300 }, (_, at) => at + 1);
 const lastOffset = offset(Number.MAX_SAFE_INTEGER);
 
-interface Way {
+interface Direction {
   readonly from: number;
   readonly to: number;
 }
 
-const ways: readonly Way[] = [
+const directions: readonly Direction[] = [
   { from: 2, to: 1 },
   { from: 1, to: 2 },
   { from: 3, to: 2 },
 ];
 
 /** Returns the messages of one call. */
-type Call = (way: Way) => fc.Arbitrary<readonly Uint8Array[]>;
+type Call = (direction: Direction) => fc.Arbitrary<readonly Uint8Array[]>;
 
 let log: LogCluster;
 
@@ -47,7 +47,7 @@ async function startCluster(): Promise<void> {
 beforeAll(startCluster);
 
 /** Returns valid values for the current state of the cluster. */
-function rightValues({ from, to }: Way): RightValues {
+function rightValues({ from, to }: Direction): RightValues {
   const quorum = log.cluster.voters[to - 1];
   const [description, image] = [quorum?.describe(), quorum?.metadata?.image];
   const { topicId } = log;
@@ -111,8 +111,8 @@ function stamped(baseOffset: ReturnType<typeof offset>, leaderEpoch: number): Ui
   return ownedBytes;
 }
 
-function random(name: string, way: Way): fc.Arbitrary<object> {
-  return randomMessage(descriptors.lookupType(`odradek.internal.v1.${name}`), rightValues(way));
+function random(name: string, direction: Direction): fc.Arbitrary<object> {
+  return randomMessage(descriptors.lookupType(`odradek.internal.v1.${name}`), rightValues(direction));
 }
 
 function encoded(name: string, message: object): Uint8Array {
@@ -123,9 +123,9 @@ function encoded(name: string, message: object): Uint8Array {
 /** These calls start with a hello or contain nested messages. Other calls send one random request. */
 const calls: Readonly<Record<string, Call>> = {
   /** One message to a replica in each possible session. */
-  'odradek.internal.v1.ReplicaService/Replicate': (way) =>
+  'odradek.internal.v1.ReplicaService/Replicate': (direction) =>
     fc
-      .tuple(random('ReplicaHello', way), fc.constantFrom(2, 3), random('PartitionSaying', way))
+      .tuple(random('ReplicaHello', direction), fc.constantFrom(2, 3), random('PartitionSaying', direction))
       .map(([hello, pushLane, body]) => [
         encoded('ReplicateRequest', { hello: { ...hello, lane: 'push' in body ? pushLane : 1 } }),
         encoded('ReplicateRequest', {
@@ -133,16 +133,16 @@ const calls: Readonly<Record<string, Call>> = {
           sayings: sessions.map((session) => ({ ...body, session })),
         }),
       ]),
-  'odradek.internal.v1.PeerService/Converse': (way) =>
+  'odradek.internal.v1.PeerService/Converse': (direction) =>
     fc
-      .tuple(random('PeerHello', way), fc.array(random('RaftMessage', way), { minLength: 1, maxLength: 4 }))
+      .tuple(random('PeerHello', direction), fc.array(random('RaftMessage', direction), { minLength: 1, maxLength: 4 }))
       .map(([hello, messages]) => [
         encoded('ConverseRequest', { hello }),
         ...messages.map((message) => encoded('ConverseRequest', { raft: message })),
       ]),
-  'odradek.internal.v1.PeerService/AskLeader': (way) =>
+  'odradek.internal.v1.PeerService/AskLeader': (direction) =>
     fc
-      .tuple(random('AskLeaderRequest', way), random('ControlCall', way))
+      .tuple(random('AskLeaderRequest', direction), random('ControlCall', direction))
       .map(([message, call]) => [
         encoded(
           'AskLeaderRequest',
@@ -153,12 +153,14 @@ const calls: Readonly<Record<string, Call>> = {
 
 async function sendRandom({ path, request }: PublicMethod, count: number): Promise<void> {
   const port = path.startsWith('odradek.internal.') ? 7181 : 7081;
-  const one: Call = (way) =>
-    randomMessage(request, rightValues(way)).map((message) => [request.encode(request.fromObject(message)).finish()]);
+  const one: Call = (direction) =>
+    randomMessage(request, rightValues(direction)).map((message) => [
+      request.encode(request.fromObject(message)).finish(),
+    ]);
   for (let number = 0; number < count; number += 1) {
-    const way = ways[number % ways.length] as Way;
-    const [messages = []] = fc.sample((calls[path] ?? one)(way), { numRuns: 1, seed: seed * 100_000 + number });
-    const { stream } = log.cluster.open(way.to, path, port);
+    const direction = directions[number % directions.length] as Direction;
+    const [messages = []] = fc.sample((calls[path] ?? one)(direction), { numRuns: 1, seed: seed * 100_000 + number });
+    const { stream } = log.cluster.open(direction.to, path, port);
     for (const message of messages) stream.send([message]);
     stream.end();
     await log.cluster.run(30).catch((cause: unknown) => {

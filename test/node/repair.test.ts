@@ -7,7 +7,7 @@ import { deleteTopicRequestCodec } from '../../src/wire/api/topics.ts';
 import { testBatch } from '../partition/batch-fixture.ts';
 import { LogCluster } from './log-cluster.ts';
 
-const mended = 'said: repaired a damaged part of a log from another replica';
+const repairedLogLine = 'said: repaired a damaged part of a log from another replica';
 /** Long texts, because most flipped bits must damage the records, not the header of their batch. */
 const sent = Array.from({ length: 30 }, (_, at) => `r${at}-`.padEnd(500, 'x'));
 
@@ -28,7 +28,7 @@ test('flipped bits on a follower are found without a reader, and repaired', asyn
   const log = await written(31, [4, 5, 6]);
   flip(log, 5, /partitions\/.*\.log$/);
   await log.cluster.run(15_000);
-  expect(reached(log, mended)).toBeGreaterThan(0);
+  expect(reached(log, repairedLogLine)).toBeGreaterThan(0);
   // The test stops the other brokers, because the repaired replica has all records and can be the only replica.
   for (const other of [4, 6]) log.cluster.nodes[other - 1]?.powerCut();
   await log.cluster.run(5_000);
@@ -44,7 +44,7 @@ test('a leader that finds damage lets another replica lead, is repaired, and lea
   expect(texts).toEqual(sent.slice(0, texts.length));
   expect(texts.length).toBeLessThan(sent.length);
   await log.cluster.run(20_000);
-  expect(reached(log, mended)).toBeGreaterThan(0);
+  expect(reached(log, repairedLogLine)).toBeGreaterThan(0);
   expect(await log.recordTexts(4, 0)).toEqual(sent);
   expect(await log.tryProduce(4, 0, testBatch('after'))).toMatchObject({ problem: undefined });
 });
@@ -55,7 +55,7 @@ test('a complete segment file that is missing after a restart is restored', asyn
   flip(log, 6, /partitions\/.*\.(log|stamps|index)$/, 40);
   log.cluster.nodes[5]?.start();
   await log.cluster.run(20_000);
-  expect(reached(log, mended)).toBeGreaterThan(0);
+  expect(reached(log, repairedLogLine)).toBeGreaterThan(0);
   for (const other of [4, 5]) log.cluster.nodes[other - 1]?.powerCut();
   await log.cluster.run(5_000);
   expect(await log.recordTexts(6, 0)).toEqual(sent);
@@ -74,7 +74,7 @@ test('the last in-sync replica leads again after it is repaired from another rep
   expect(await log.tryProduce(4, 0)).toMatchObject({ problem: { error: 'leader-not-available' } });
   log.cluster.nodes[4]?.start();
   await log.cluster.run(15_000);
-  expect(reached(log, mended)).toBe(1);
+  expect(reached(log, repairedLogLine)).toBe(1);
   expect(await log.tryProduce(4, 0, testBatch('after'))).toMatchObject({ problem: undefined });
   expect(await log.recordTexts(4, 0)).toEqual([...sent, 'alone', 'after']);
 });
@@ -113,11 +113,11 @@ test('a range that no replica can repair does not block other repairs', async ()
   for (const partition of assignments.keys())
     flip(log, 4, new RegExp(`partitions/[^-]*-${partition}-[^/]*/.*\\.log$`), 1);
   await log.cluster.run(20_000);
-  expect(reached(log, mended)).toBe(1);
+  expect(reached(log, repairedLogLine)).toBe(1);
   expect(await log.recordTexts(4, 3)).toEqual(sent.slice(0, 10));
   log.cluster.nodes[4]?.start();
   await log.cluster.run(60_000);
-  expect(reached(log, mended)).toBe(4);
+  expect(reached(log, repairedLogLine)).toBe(4);
   for (const partition of assignments.keys()) expect(await log.recordTexts(4, partition)).toEqual(sent.slice(0, 10));
 });
 

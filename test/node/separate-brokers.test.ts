@@ -97,7 +97,7 @@ test('P12: with unclean elections a replica with missing records leads when no o
   const configs = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' };
   const log = await new LogCluster(24, [[4, 5]], { separateBrokers: 2, configs }).start();
   const { nodes, simulation } = log.cluster;
-  const told = (): number =>
+  const countLogLines = (): number =>
     simulation.world.reached.get('said: records of a partition may be lost because of an unclean leader election');
   await write(log, [4], 'both');
   nodes[4]?.powerCut();
@@ -105,9 +105,9 @@ test('P12: with unclean elections a replica with missing records leads when no o
   nodes[3]?.powerCut();
   await log.cluster.run(3_000);
   nodes[4]?.start();
-  expect(told()).toBe(0);
+  expect(countLogLines()).toBe(0);
   expect(await write(log, [5], 'without')).toBe(5);
-  expect(told()).toBe(1);
+  expect(countLogLines()).toBe(1);
   expect(await log.recordTexts(5, 0)).toEqual(['both', 'without']);
 
   nodes[3]?.start();

@@ -87,19 +87,19 @@ test('a request that waits on a deleted topic ends with that reason, and every b
   await log.produce(1, 0, testBatch('a'));
   const partitions = [{ ...log.topicPartition(0), from: offset(1), bytesMax: undefined }];
   const asked = { maxWaitMs: 20_000, bytesMin: 1, bytesMax: undefined, mayFollow: false, partitions };
-  const told: string[] = [];
+  const outcomes: string[] = [];
   const method = 'odradek.v1.LogService/Fetch';
   const request = fetchRequestCodec.encode(asked);
   log.cluster.begin({ id: 1, method, request, deadlineMs: 25_000 }, (outcome) => {
     const reply = outcome.ok ? fetchResponseCodec.decode(outcome.value) : outcome;
-    told.push(reply.ok ? (reply.value[0]?.problem?.error ?? 'nothing') : 'failed');
+    outcomes.push(reply.ok ? (reply.value[0]?.problem?.error ?? 'nothing') : 'failed');
   });
   await log.cluster.run(500);
   const deletion = { ifExists: false, expectedRevision: undefined, validateOnly: false };
   const command = { type: 'delete-topic', topic: byName('orders'), ...deletion } as const;
   await log.cluster.call(2, 'TopicService/DeleteTopic', remove, { command, requestId: undefined });
   await log.cluster.run(1_000);
-  expect(told).toEqual(['unknown-topic']);
+  expect(outcomes).toEqual(['unknown-topic']);
   expect((await log.produce(1, 0, testBatch('b'))).problem).toMatchObject({ error: 'unknown-topic' });
   const allLogs = { brokerId: undefined, topic: '', omitLogs: false };
   const kept = await log.cluster.call(3, 'ClusterService/DescribeLogDirs', logDirs, allLogs);
@@ -110,7 +110,7 @@ test('a producer whose topic is deleted gets an error for the deleted topic', as
   const log = await new LogCluster(34, everywhere).start();
   const leader = (await partitionsOf(log, 'orders'))[0]?.leader ?? 0;
   const [follower = 0, other = 0] = [1, 2, 3].filter((id) => id !== leader);
-  const told: unknown[] = [];
+  const outcomes: unknown[] = [];
   // The leader waits for the follower until the topic is deleted.
   log.cluster.nodes[follower - 1]?.powerCut();
   const partitions = [{ ...log.topicPartition(0), ownedBatch: testBatch('x').ownedBytes }];
@@ -118,14 +118,14 @@ test('a producer whose topic is deleted gets an error for the deleted topic', as
   const method = 'odradek.v1.LogService/Produce';
   log.cluster.begin({ id: leader, method, request, deadlineMs: 25_000 }, (outcome) => {
     const reply = outcome.ok ? produceCodecs[1].decode(outcome.value) : outcome;
-    told.push(reply.ok ? reply.value[0]?.problem : 'failed');
+    outcomes.push(reply.ok ? reply.value[0]?.problem : 'failed');
   });
   await log.cluster.run(50);
   const deletion = { ifExists: false, expectedRevision: undefined, validateOnly: false };
   const command = { type: 'delete-topic', topic: byName('orders'), ...deletion } as const;
   await log.cluster.call(other, 'TopicService/DeleteTopic', remove, { command, requestId: undefined });
-  await log.cluster.run(3_000, () => told.length > 0);
-  expect(told).toMatchObject([{ error: 'unknown-topic' }]);
+  await log.cluster.run(3_000, () => outcomes.length > 0);
+  expect(outcomes).toMatchObject([{ error: 'unknown-topic' }]);
 });
 
 test('a requested election returns leadership to preferred replicas, and explains where it cannot', async () => {

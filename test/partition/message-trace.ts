@@ -12,9 +12,9 @@ import type { TestReplica } from './test-replica.ts';
 export class PartitionMessageTrace extends MessageTrace {
   /** Records the steps of a test cluster. */
   readonly observe = (replica: TestReplica, event: PartitionEvent, effects: readonly PartitionEffect[]): void => {
-    const told = effects.filter(({ type }) => type !== 'wake');
-    if ((event.type === 'tick' || event.type === 'pushed') && told.length === 0) return;
-    this.addStep(replica.brokerId, describeEvent(event), told.map(describeEffect));
+    const traced = effects.filter(({ type }) => type !== 'wake');
+    if ((event.type === 'tick' || event.type === 'pushed') && traced.length === 0) return;
+    this.addStep(replica.brokerId, describeEvent(event), traced.map(describeEffect));
   };
 }
 

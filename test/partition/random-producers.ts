@@ -27,7 +27,7 @@ interface RandomProducer {
   readonly batches: SentBatch[];
 }
 
-const underWayMax = 5;
+const inFlightMax = 5;
 
 export class RandomProducers {
   readonly #producers: RandomProducer[];
@@ -46,7 +46,7 @@ export class RandomProducers {
     if (producer === undefined) return;
     const undone = producer.batches.filter(({ isDone }) => !isDone);
     const again = undone[this.#below(undone.length + 1)];
-    if (again === undefined && undone.length >= underWayMax) return;
+    if (again === undefined && undone.length >= inFlightMax) return;
     this.#send(cluster, to, producer, again ?? this.#newBatch(producer), deadlineMs);
   }
 

@@ -95,7 +95,7 @@ class RandomRun {
     this.#producers = new RandomProducers(3, below);
     this.#isReordering = below(2) === 0;
     for (const replica of this.#cluster.replicas) replica.isFast = below(3) === 0;
-    const perhaps = (weight: number): number => (below(2) === 0 ? 0 : 1 + below(weight));
+    const randomWeight = (weight: number): number => (below(2) === 0 ? 0 : 1 + below(weight));
     this.#actions = [
       [400, () => this.#deliver()],
       [200, () => this.#work()],
@@ -105,24 +105,24 @@ class RandomRun {
       [30, () => this.#decide()],
       [40, () => this.#produce()],
       [50, () => this.#produceAgain()],
-      [perhaps(40), () => this.#transact()],
+      [randomWeight(40), () => this.#transact()],
       [20, () => this.#fetch()],
-      [perhaps(10), () => this.#delete()],
-      [perhaps(40), () => this.#drop()],
-      [perhaps(40), () => this.#repeat()],
-      [perhaps(8), () => this.#loseLink()],
-      [perhaps(6), () => this.#crash()],
+      [randomWeight(10), () => this.#delete()],
+      [randomWeight(40), () => this.#drop()],
+      [randomWeight(40), () => this.#repeat()],
+      [randomWeight(8), () => this.#loseLink()],
+      [randomWeight(6), () => this.#crash()],
       [14, () => this.#restart()],
-      [perhaps(5), () => this.#fence()],
+      [randomWeight(5), () => this.#fence()],
       [12, () => this.#unfence()],
-      [perhaps(5), () => this.#moveLeader()],
-      [perhaps(3), () => this.#damage()],
-      [perhaps(2), () => this.#failLog()],
+      [randomWeight(5), () => this.#moveLeader()],
+      [randomWeight(3), () => this.#damage()],
+      [randomWeight(2), () => this.#failLog()],
       [6, () => this.#repair()],
-      [perhaps(2), () => this.#electUnclean()],
-      [perhaps(2), () => this.#changeInSyncMin()],
-      [perhaps(1), () => this.#replaceDisk()],
-      [perhaps(3), () => this.#placeAgain()],
+      [randomWeight(2), () => this.#electUnclean()],
+      [randomWeight(2), () => this.#changeInSyncMin()],
+      [randomWeight(1), () => this.#replaceDisk()],
+      [randomWeight(3), () => this.#placeAgain()],
       [20, () => this.#keepWatermark()],
     ];
     this.#weightSum = this.#actions.reduce((sum, [weight]) => sum + weight, 0);

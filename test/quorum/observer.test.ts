@@ -93,19 +93,19 @@ test('a command sent through an observer is applied once, whatever happens to it
   await untilFollowed(quorum, machine);
   const ours = quorum.node(1).voter?.describe().clusterId;
   assert(ours !== undefined, 'the quorum is a cluster');
-  const told: string[] = [];
+  const outcomes: string[] = [];
   machine.process.run(() => {
     void machine.observer?.request(registerCounter(ours), 10_000).then((reply) => {
-      told.push(reply.type);
+      outcomes.push(reply.type);
     });
     void machine.observer?.currentRevision(10_000).then((revision) => {
-      told.push(revision.ok ? 'revision' : revision.problem.type);
+      outcomes.push(revision.ok ? 'revision' : revision.problem.type);
     });
   });
   const leader = await quorum.waitForLeader();
   leader.process.crash();
-  await quorum.waitUntil(() => told.length === 2);
-  expect(new Set(told)).toEqual(new Set(['done', 'revision']));
+  await quorum.waitUntil(() => outcomes.length === 2);
+  expect(new Set(outcomes)).toEqual(new Set(['done', 'revision']));
 });
 
 test('an observer without any voter reports a timeout, and knows which commands had no effect', async () => {

@@ -9,11 +9,11 @@ test('a request that waits for a revision gets a matching image, or the revision
   const node = quorum.node(1);
   await quorum.count(node, 'a');
   const at = node.machine?.image.revision ?? 0;
-  const told: string[] = [];
+  const outcomes: string[] = [];
   const wait = (revision: number, waitMs: number): void => {
     node.process.run(() => {
       void node.metadata?.waitUntilRevision(logIndex(revision), waitMs).then((outcome) => {
-        told.push(outcome.ok ? `${revision} at ${outcome.value.revision}` : `${revision} ${outcome.problem.type}`);
+        outcomes.push(outcome.ok ? `${revision} at ${outcome.value.revision}` : `${revision} ${outcome.problem.type}`);
       });
     });
   };
@@ -22,15 +22,15 @@ test('a request that waits for a revision gets a matching image, or the revision
   wait(at + 2, 50);
   wait(at + 3, 0);
   await quorum.advance(100);
-  expect(told).toEqual([`${at} at ${at}`, `${at + 3} behind`, `${at + 2} behind`]);
+  expect(outcomes).toEqual([`${at} at ${at}`, `${at + 3} behind`, `${at + 2} behind`]);
   wait(at + 2, 60_000);
   await quorum.count(node, 'b');
-  await quorum.waitUntil(() => told.length === 4);
-  expect(told.at(-1)).toBe(`${at + 1} at ${at + 1}`);
+  await quorum.waitUntil(() => outcomes.length === 4);
+  expect(outcomes.at(-1)).toBe(`${at + 1} at ${at + 1}`);
   wait(at + 9, 60_000);
   node.process.run(() => {
     node.metadata?.close();
   });
-  await quorum.waitUntil(() => told.length === 6);
-  expect(told.slice(-2)).toEqual([`${at + 2} stopping`, `${at + 9} stopping`]);
+  await quorum.waitUntil(() => outcomes.length === 6);
+  expect(outcomes.slice(-2)).toEqual([`${at + 2} stopping`, `${at + 9} stopping`]);
 });

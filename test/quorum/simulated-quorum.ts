@@ -218,7 +218,10 @@ export class SimulatedQuorum {
       return this.voters
         .filter(({ process }) => process.state === 'running')
         .map(({ voter }) => voter?.describe())
-        .every((told) => told?.commitIndex === leader.commitIndex && told.committedChain === leader.committedChain);
+        .every(
+          (description) =>
+            description?.commitIndex === leader.commitIndex && description.committedChain === leader.committedChain,
+        );
     });
   }
 }

@@ -117,8 +117,8 @@ test('a vote is not sent after a later term has replaced it', () => {
   cluster.deliverAll();
   expect(voter.view.term).toBe(2);
   voter.completeWork();
-  const told = cluster.messages.filter(({ from, message }) => from === 5 && message.term < 2);
-  expect(told).toEqual([]);
+  const sent = cluster.messages.filter(({ from, message }) => from === 5 && message.term < 2);
+  expect(sent).toEqual([]);
 });
 
 test('a group of commands waits for one write, not for one write each', () => {

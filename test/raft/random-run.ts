@@ -87,25 +87,25 @@ class RandomRun {
     this.#isReordering = below(2) === 0;
     for (const voter of this.#cluster.voters) voter.isDiskFast = below(3) === 0;
     const often = (weight: number): number => weight;
-    const perhaps = (weight: number): number => (below(2) === 0 ? 0 : 1 + below(weight));
+    const randomWeight = (weight: number): number => (below(2) === 0 ? 0 : 1 + below(weight));
     const table: readonly (readonly [number, Action])[] = [
       [often(400), () => this.#deliver()],
       [often(120), () => this.#finishWork()],
       [often(120), () => this.#tickOne()],
       [often(20), () => this.#tickAll()],
       [often(60), () => this.#propose()],
-      [perhaps(20), () => this.#read()],
-      [perhaps(60), () => this.#drop()],
-      [perhaps(40), () => this.#repeat()],
-      [perhaps(6), () => this.#crash()],
+      [randomWeight(20), () => this.#read()],
+      [randomWeight(60), () => this.#drop()],
+      [randomWeight(40), () => this.#repeat()],
+      [randomWeight(6), () => this.#crash()],
       [often(12), () => this.#restart()],
-      [perhaps(4), () => this.#cut()],
+      [randomWeight(4), () => this.#cut()],
       [often(2), () => this.#cluster.reconnectAll()],
-      [perhaps(24), () => this.#compact()],
-      [perhaps(6), () => this.#transfer()],
-      [perhaps(10), () => this.#changeVoters()],
-      [perhaps(1), () => this.#wipe()],
-      [perhaps(10), () => this.#startSecondElection()],
+      [randomWeight(24), () => this.#compact()],
+      [randomWeight(6), () => this.#transfer()],
+      [randomWeight(10), () => this.#changeVoters()],
+      [randomWeight(1), () => this.#wipe()],
+      [randomWeight(10), () => this.#startSecondElection()],
     ];
     this.#actions = table.map(([, action]) => action);
     this.#weights = table.map(([weight]) => weight);

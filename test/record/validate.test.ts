@@ -133,8 +133,8 @@ describe('a produced batch is rejected', () => {
     expect(withProducer(5n, -1, 0)).toMatchObject({ type: 'wrong-producer' });
     expect(withProducer(5n, 0, -1)).toMatchObject({ type: 'wrong-producer' });
     expect(withProducer(2n ** 60n, 0, 0)).toMatchObject({ type: 'wrong-producer' });
-    const nobodys = batchOf(plainRecords(1), { isTransactional: true });
-    expect(refusalOf(nobodys, { mayBeTransactional: true })).toMatchObject({ type: 'wrong-producer' });
+    const withoutProducerId = batchOf(plainRecords(1), { isTransactional: true });
+    expect(refusalOf(withoutProducerId, { mayBeTransactional: true })).toMatchObject({ type: 'wrong-producer' });
   });
 });
 

@@ -28,12 +28,12 @@ describe('founding a cluster', () => {
   test('three fresh voters found one cluster and elect a leader', async () => {
     const quorum = await startedQuorum({ seed: 1 });
     await quorum.waitForAgreement();
-    const told = quorum.voters.map(({ voter }) => voter?.describe());
-    expect(new Set(told.map((description) => description?.clusterId)).size).toBe(1);
-    expect(told[0]?.clusterId).toBeDefined();
-    expect(told.filter((description) => description?.role === 'leader')).toHaveLength(1);
-    expect(told.map((description) => description?.voters.map((voter) => voter.directoryId))).toEqual(
-      told.map(() => quorum.voters.map(({ voter }) => voter?.directoryId)),
+    const descriptions = quorum.voters.map(({ voter }) => voter?.describe());
+    expect(new Set(descriptions.map((description) => description?.clusterId)).size).toBe(1);
+    expect(descriptions[0]?.clusterId).toBeDefined();
+    expect(descriptions.filter((description) => description?.role === 'leader')).toHaveLength(1);
+    expect(descriptions.map((description) => description?.voters.map((voter) => voter.directoryId))).toEqual(
+      descriptions.map(() => quorum.voters.map(({ voter }) => voter?.directoryId)),
     );
   });
 

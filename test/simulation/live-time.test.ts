@@ -40,7 +40,7 @@ async function liveFixture(): Promise<StreamFixture> {
 streamConformance('live simulated', liveFixture);
 
 /** A clock that the test advances. */
-class HandClock implements Clock {
+class ManualClock implements Clock {
   nowMs = 5_000;
   readonly #timers = new Set<{ readonly dueMs: number; readonly action: () => void }>();
 
@@ -78,52 +78,52 @@ class HandClock implements Clock {
 }
 
 interface Stage {
-  readonly hand: HandClock;
+  readonly manualClock: ManualClock;
   readonly time: LiveTime;
   readonly ports: ProcessPorts;
 }
 
 async function stage(): Promise<Stage> {
   const simulation = new Simulation({ seed: 1 });
-  const hand = new HandClock();
-  const time = new LiveTime({ world: simulation.world, clock: hand, onProblem });
+  const manualClock = new ManualClock();
+  const time = new LiveTime({ world: simulation.world, clock: manualClock, onProblem });
   const ports = await new Promise<ProcessPorts>((resolve) => {
     simulation.addProcess('n1', resolve).start();
   });
   await wait(5);
-  return { hand, time, ports };
+  return { manualClock, time, ports };
 }
 
 describe('live time', () => {
   test('a scheduled action runs at its time, and not before', async () => {
-    const { hand, ports } = await stage();
+    const { manualClock, ports } = await stage();
     const heard: string[] = [];
     for (const delayMs of [30, 10]) ports.clock.callAfterMs(delayMs, () => void heard.push(`after ${delayMs}`));
-    await hand.pass(9);
+    await manualClock.pass(9);
     expect(heard).toEqual([]);
-    await hand.pass(2);
+    await manualClock.pass(2);
     expect(heard).toEqual(['after 10']);
-    await hand.pass(19);
+    await manualClock.pass(19);
     expect(heard).toEqual(['after 10', 'after 30']);
   });
 
   test('an external caller sees the current time, and schedules from there', async () => {
-    const { hand, time, ports } = await stage();
+    const { manualClock, time, ports } = await stage();
     const clock = time.clockOf(ports);
     const beforeMs = clock.monotonicMs();
-    await hand.pass(400);
+    await manualClock.pass(400);
     expect(clock.monotonicMs() - beforeMs).toBeCloseTo(400, 1);
-    expect(clock.wallMs()).toBe(hand.wallMs());
+    expect(clock.wallMs()).toBe(manualClock.wallMs());
     let isDue = false;
     clock.callAfterMs(100, () => (isDue = true));
-    await hand.pass(90);
+    await manualClock.pass(90);
     expect(isDue).toBe(false);
-    await hand.pass(11);
+    await manualClock.pass(11);
     expect(isDue).toBe(true);
   });
 
   test('simulated time stops while the thread is blocked, so no session expires', async () => {
-    const { hand, time, ports } = await stage();
+    const { manualClock, time, ports } = await stage();
     const clock = time.clockOf(ports);
     const startMs = clock.monotonicMs();
     let beats = 0;
@@ -132,36 +132,36 @@ describe('live time', () => {
       ports.clock.callAfterMs(100, beat);
     };
     ports.clock.callAfterMs(100, beat);
-    await hand.pass(3_600_000);
+    await manualClock.pass(3_600_000);
     expect(beats).toBe(1);
     expect(clock.monotonicMs() - startMs).toBeLessThan(150);
-    await hand.pass(100);
+    await manualClock.pass(100);
     expect(beats).toBe(2);
   });
 
   test('in fast mode the world does not wait, and real time continues afterwards', async () => {
-    const { hand, time, ports } = await stage();
+    const { manualClock, time, ports } = await stage();
     let isSo = false;
     ports.clock.callAfterMs(5_000, () => (isSo = true));
     expect(await time.fastForwardUntil(() => isSo, 4_000)).toBe(false);
     expect(await time.fastForwardUntil(() => isSo, 4_000)).toBe(true);
-    expect(hand.nowMs).toBe(5_000);
+    expect(manualClock.nowMs).toBe(5_000);
     let isLate = false;
     ports.clock.callAfterMs(50, () => (isLate = true));
-    await hand.pass(40);
+    await manualClock.pass(40);
     expect(isLate).toBe(false);
-    await hand.pass(11);
+    await manualClock.pass(11);
     expect(isLate).toBe(true);
   });
 
   test('a stopped world keeps no timer', async () => {
-    const { hand, time, ports } = await stage();
+    const { manualClock, time, ports } = await stage();
     ports.clock.callAfterMs(50, () => expect.unreachable());
     await wait(5);
-    expect(hand.timers).toBe(1);
+    expect(manualClock.timers).toBe(1);
     time.stop();
-    expect(hand.timers).toBe(0);
-    await hand.pass(100);
+    expect(manualClock.timers).toBe(0);
+    await manualClock.pass(100);
     expect(await time.fastForwardUntil(() => false, 10)).toBe(false);
   });
 });

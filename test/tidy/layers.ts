@@ -57,26 +57,26 @@ export const layers: Readonly<Record<string, Layer>> = {
 
 export const layerRules: readonly Rule[] = [
   perFile('layer', 'imports only the layers below it', (file) =>
-    isSource(file) ? findStrangers(file, findStrangerLayer) : [],
+    isSource(file) ? findStrangers(file, findForbiddenLayer) : [],
   ),
   perFile('package', 'imports only the packages of its layer', (file) =>
-    isSource(file) ? findStrangers(file, findStrangerPackage) : [],
+    isSource(file) ? findStrangers(file, findForbiddenPackage) : [],
   ),
   perFile('generated', 'leaves the generated code to wire/', (file) =>
     isSource(file) && layerOf(file.path) !== 'wire' ? findStrangers(file, findGenerated) : [],
   ),
 ];
 
-type FindStranger = (file: SourceFile, imported: Import) => string | undefined;
+type FindForbiddenImport = (file: SourceFile, imported: Import) => string | undefined;
 
-function findStrangers(file: SourceFile, find: FindStranger): { line: number; what: string }[] {
+function findStrangers(file: SourceFile, find: FindForbiddenImport): { line: number; what: string }[] {
   return importsOf(file).flatMap((imported) => {
     const what = find(file, imported);
     return what === undefined ? [] : [{ line: imported.line, what }];
   });
 }
 
-function findStrangerLayer(file: SourceFile, imported: Import): string | undefined {
+function findForbiddenLayer(file: SourceFile, imported: Import): string | undefined {
   const from = layerOf(file.path);
   const layer = layers[from];
   if (layer === undefined) return `${from} is not a layer of the table`;
@@ -89,7 +89,7 @@ function findStrangerLayer(file: SourceFile, imported: Import): string | undefin
   return imported.typeOnly ? undefined : `${from} may import only types of ${to}`;
 }
 
-function findStrangerPackage(file: SourceFile, { specifier }: Import): string | undefined {
+function findForbiddenPackage(file: SourceFile, { specifier }: Import): string | undefined {
   if (specifier.startsWith('.')) return undefined;
   const allowed = layers[layerOf(file.path)]?.packages ?? [];
   const fits = allowed.some(

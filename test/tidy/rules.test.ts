@@ -8,10 +8,10 @@ describe('planted violations', () => {
   });
 
   test('every rule has a planted violation that it finds', () => {
-    const bitten = new Set(
+    const triggeredRules = new Set(
       plantedViolations.flatMap(({ files }) => findingsOf(planted(files)).map(({ rule }) => rule)),
     );
-    expect(rules.map(({ name }) => name).filter((name) => !bitten.has(name))).toEqual([]);
+    expect(rules.map(({ name }) => name).filter((name) => !triggeredRules.has(name))).toEqual([]);
   });
 });
 

@@ -7,19 +7,19 @@ import { emptyProducerTable } from '../../../src/partition/producer-state.ts';
 
 test('damage found after a repair is reported after that repair, even if both reports had to wait', () => {
   const soon: (() => void)[] = [];
-  const told: PartitionEvent[] = [];
+  const delivered: PartitionEvent[] = [];
   let isFull = true;
-  const sure = new LatestEventQueue({ callSoon: (action) => void soon.push(action) }, (event) => {
+  const queue = new LatestEventQueue({ callSoon: (action) => void soon.push(action) }, (event) => {
     if (isFull) return refused('queue-full');
-    told.push(event);
+    delivered.push(event);
     return ok(undefined);
   });
-  sure.submit({ type: 'damage-found', from: offset(1), to: offset(2) });
-  sure.submit({ type: 'repaired', epochs: [], producers: emptyProducerTable });
-  sure.submit({ type: 'damage-found', from: offset(5), to: offset(6) });
+  queue.submit({ type: 'damage-found', from: offset(1), to: offset(2) });
+  queue.submit({ type: 'repaired', epochs: [], producers: emptyProducerTable });
+  queue.submit({ type: 'damage-found', from: offset(5), to: offset(6) });
   soon.shift()?.();
   isFull = false;
   soon.shift()?.();
-  expect(told.map(({ type }) => type)).toEqual(['repaired', 'damage-found']);
-  expect(told.at(-1)).toMatchObject({ from: 5 });
+  expect(delivered.map(({ type }) => type)).toEqual(['repaired', 'damage-found']);
+  expect(delivered.at(-1)).toMatchObject({ from: 5 });
 });

@@ -263,13 +263,13 @@ test('a follower with blocked pushes delays no other follower, and later gets th
   const limits = { followerWindowBytes: 300, replicaLagMsMax: 300 };
   const stage = await new ReplicaHarness({ replicas: 3, limits }).start();
   await produceAll(stage, ['a']);
-  stage.machine(3).isMute = true;
+  stage.machine(3).isSilent = true;
   await produceAll(stage, names(6, 'fills its window'));
   expect(stage.controller.inSync).toEqual([1, 2]);
   stage.setPushesBlocked(3, true);
   await produceAll(stage, names(100));
   expect(stage.machine(3).blockedPushes?.length).toBe(1);
-  stage.machine(3).isMute = false;
+  stage.machine(3).isSilent = false;
   stage.setPushesBlocked(3, false);
   await stage.advance(3000);
   expect(stage.controller.inSync).toEqual([1, 2, 3]);

@@ -41,7 +41,7 @@ interface Machine {
   knownWatermark: Offset;
   isCut: boolean;
   /** True if the broker receives messages, but its own messages are lost. */
-  isMute: boolean;
+  isSilent: boolean;
   /** Pushes that wait for flow control. The list is undefined if pushes are not blocked. */
   blockedPushes: (() => void)[] | undefined;
   readonly events: PartitionEvent[];
@@ -96,7 +96,7 @@ export class ReplicaHarness {
         driver: undefined,
         knownWatermark: offset(0),
         isCut: false,
-        isMute: false,
+        isSilent: false,
         blockedPushes: undefined,
         events: [],
         logMessages: [],
@@ -262,7 +262,7 @@ export class ReplicaHarness {
     const deliver = (to: BrokerId, message: PartitionMessage): boolean => {
       const target = this.machine(to);
       if (from.isCut || target.isCut || target.driver === undefined) return false;
-      if (from.isMute) return true;
+      if (from.isSilent) return true;
       this.sent.set(message.type, (this.sent.get(message.type) ?? 0) + 1);
       const { driver } = target;
       this.storage.clock.callAfterMs(linkMs, () => {

@@ -155,7 +155,7 @@ export class TransportHarness {
     { limits, catchUpBytesPerSecond = Infinity, self }: TransportHarnessOptions,
   ): Promise<void> {
     user.timers.clear();
-    const born = this.known.get(user.id)?.brokerEpoch ?? brokerEpoch(10);
+    const registeredEpoch = this.known.get(user.id)?.brokerEpoch ?? brokerEpoch(10);
     const transport = new ReplicaTransport({
       eventLog: ports.eventLog,
       clock: countedClock(user, ports.clock),
@@ -163,7 +163,7 @@ export class TransportHarness {
       codec: replicaFrameCodec,
       limits: { ...replicaTransportLimitsDefault, ...limits },
       catchUpBytesPerSecond: () => catchUpBytesPerSecond,
-      self: () => self?.(user) ?? { clusterId: cluster, brokerId: user.id, brokerEpoch: born },
+      self: () => self?.(user) ?? { clusterId: cluster, brokerId: user.id, brokerEpoch: registeredEpoch },
       findBroker: (broker) => this.known.get(broker),
       events: {
         onMessage: (from, { partition }, message) => void user.received.push({ from, partition, message }),

@@ -159,11 +159,11 @@ test.each([
 });
 
 test('secrets are masked wherever settings are shown', () => {
-  const table = { 'door.key': wholeNumber({ ...unit, default: 1, min: 0, max: 9, secret: true }) };
-  const wrong = resolveSettings(table, [[flag('door.key', 'hunter2')]]);
+  const table = { 'api.key': wholeNumber({ ...unit, default: 1, min: 0, max: 9, secret: true }) };
+  const wrong = resolveSettings(table, [[flag('api.key', 'hunter2')]]);
   expect(wrong.ok ? '' : wrong.problem.join()).not.toContain('hunter2');
-  const secret = { 'door.key': text({ ...unit, secret: true }) };
-  const right = resolveSettings(secret, [[flag('door.key', 'hunter2')]]);
+  const secret = { 'api.key': text({ ...unit, secret: true }) };
+  const right = resolveSettings(secret, [[flag('api.key', 'hunter2')]]);
   const printed = printSettings(right.ok ? right.value.settings : []);
   expect(printed).not.toContain('hunter2');
   expect(printed).toContain('key: ***');

@@ -85,7 +85,7 @@ export class DeliveryModel {
     this.#random = random;
     this.#recordsMax = random.pick([3, Infinity]);
     this.#step({ type: 'producer', producerId: this.#latestProducerId });
-    this.#tellLeader();
+    this.#announceLeader();
   }
 
   run(steps: number): void {
@@ -289,10 +289,10 @@ export class DeliveryModel {
     this.#hasLeader = this.#random.chance(0.8);
     for (const { copy } of this.#unanswered.splice(0)) this.#refuse(copy, 'outcome-unknown');
     if (this.#random.chance(0.5)) this.#strays.push(...this.#copies.splice(0));
-    this.#tellLeader();
+    this.#announceLeader();
   }
 
-  #tellLeader(): void {
+  #announceLeader(): void {
     const leader = { brokerId: brokerId(1), endpoint: 'b1:7091', leaderEpoch: leaderEpoch(this.#epoch) };
     this.#step({ type: 'leader', leader: this.#hasLeader ? leader : undefined });
   }

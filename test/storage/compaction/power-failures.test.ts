@@ -209,7 +209,7 @@ test('a power failure after any step of a compaction leaves the old segments or 
 });
 
 /** Counts the disk operations of a compaction until its checkpoint is renamed. */
-async function stepsUntilSaid(seed: number): Promise<number> {
+async function stepsUntilReported(seed: number): Promise<number> {
   const { stage, log } = await logToClean(seed);
   const begunAt = stage.completions;
   const named: number[] = [];
@@ -224,7 +224,7 @@ async function stepsUntilSaid(seed: number): Promise<number> {
 
 test('a checkpoint never refers to compacted files whose names are not durable', async () => {
   for (let seed = 0; seed < 24; seed += 1) {
-    const steps = await stepsUntilSaid(seed);
+    const steps = await stepsUntilReported(seed);
     expect(steps).toBeGreaterThan(0);
     const { stage, log, written } = await logToClean(seed);
     // The checkpoint already has its final name. The power failure loses a random part of the other unsynced names.

@@ -169,12 +169,12 @@ test('S3: missing bytes below the durable offset are damage, and their offsets a
 test('damage found by a read is reported, and the next start knows it', async () => {
   const stage = await leftBehind('closed');
   await changeFile(stage, await lastLog(stage), (bytes) => flip(bytes, 8 * 70));
-  const told: DamagedRange[] = [];
-  const log = await stage.waitFor(openLog(stage, { onDamage: (range) => told.push(range) }));
+  const reported: DamagedRange[] = [];
+  const log = await stage.waitFor(openLog(stage, { onDamage: (range) => reported.push(range) }));
   expect(log.damaged).toEqual([]);
   const { refused } = await stage.waitFor(readPastDamage(log));
   expect(refused.length).toBe(1);
-  expect(told).toEqual(refused);
+  expect(reported).toEqual(refused);
   await stage.waitFor(log.close());
   stage.powerFailure();
   expect((await stage.waitFor(openLog(stage))).damaged).toEqual(refused);

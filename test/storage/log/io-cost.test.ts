@@ -115,12 +115,12 @@ test('a log is read from start to end into one buffer', async () => {
 });
 
 test('a released read buffer is used by the next reader, and only a few buffers are kept', () => {
-  const memories = new ReadBufferPool(1);
-  const [one, other] = [memories.acquire(), memories.acquire()];
+  const buffers = new ReadBufferPool(1);
+  const [one, other] = [buffers.acquire(), buffers.acquire()];
   expect(one).not.toBe(other);
-  memories.release(one);
-  expect(() => memories.release(one)).toThrow('a buffer must be released only once');
-  memories.release(other);
-  expect(memories.acquire()).toBe(one);
-  expect(memories.acquire()).not.toBe(other);
+  buffers.release(one);
+  expect(() => buffers.release(one)).toThrow('a buffer must be released only once');
+  buffers.release(other);
+  expect(buffers.acquire()).toBe(one);
+  expect(buffers.acquire()).not.toBe(other);
 });

@@ -64,16 +64,16 @@ test('a read starts with the batch that contains the offset and ends within its 
 });
 
 test('S7: written comes before durable, a flush covers all written batches, and both are reported', async () => {
-  const told: LogPosition[] = [];
-  const { stage, log } = await opened(0, { onProgress: (position) => told.push(position) });
+  const reported: LogPosition[] = [];
+  const { stage, log } = await opened(0, { onProgress: (position) => reported.push(position) });
   const writing = log.append(chain(3));
   expect(log.logEndOffset).toBe(3);
   expect(log.position).toEqual({ generation: 0, written: 0, durable: 0 });
   await stage.waitFor(writing);
   expect(log.position).toEqual({ generation: 0, written: 3, durable: 0 });
   await stage.waitFor(log.flush());
-  expect(told.at(-1)).toEqual({ generation: 0, written: 3, durable: 3 });
-  expect(told.every(({ written, durable }) => durable <= written)).toBe(true);
+  expect(reported.at(-1)).toEqual({ generation: 0, written: 3, durable: 3 });
+  expect(reported.every(({ written, durable }) => durable <= written)).toBe(true);
 });
 
 test('appends that come during a flush share the next one', async () => {

@@ -19,7 +19,7 @@ import { makeBatch, readAll, tinySettings } from './fixture.ts';
 type Step =
   | { readonly type: 'append'; readonly batches: readonly NewBatch[] }
   | { readonly type: 'truncate' | 'move local start' | 'move partition start' | 'begin anew'; readonly by: number }
-  | { readonly type: 'let go'; readonly bytesMax: number | undefined; readonly ageMs: number | undefined }
+  | { readonly type: 'retention'; readonly bytesMax: number | undefined; readonly ageMs: number | undefined }
   | { readonly type: 'roll' | 'flush' | 'close' | 'crash' }
   | { readonly type: 'settings'; readonly segmentBytesMax: number; readonly indexEveryBytes: number };
 
@@ -58,7 +58,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 2,
     arbitrary: fc.record({
-      type: fc.constant('let go' as const),
+      type: fc.constant('retention' as const),
       bytesMax: fc.option(fc.nat(5000), { nil: undefined }),
       ageMs: fc.option(fc.nat(300), { nil: undefined }),
     }),
@@ -122,7 +122,7 @@ class Walk {
       case 'begin anew':
         await this.#beginAnew(offset(log.logEndOffset + next.by));
         break;
-      case 'let go':
+      case 'retention':
         await this.#letGo(next);
         break;
       case 'roll':

@@ -6,7 +6,7 @@ import { logFolder, makeBatch, openLog } from './fixture.ts';
 import { StorageHarness } from '../harness.ts';
 
 const parent = logFolder.slice(0, logFolder.lastIndexOf('/'));
-const aside = 'orders-0.77.deleted';
+const deletedFolder = 'orders-0.77.deleted';
 const decision = { revision: logIndex(77) };
 
 function optionsOf(stage: StorageHarness, delayMs = 50): LogRemovalOptions {
@@ -29,9 +29,9 @@ const pass = (stage: StorageHarness, ms: number): Promise<void> =>
 test('a deleted log is renamed at once and removed from disk after the delay', async () => {
   const stage = await closedLog(1);
   await stage.waitFor(removeLog(optionsOf(stage), logFolder, decision));
-  expect(await namesIn(stage)).toEqual([aside]);
+  expect(await namesIn(stage)).toEqual([deletedFolder]);
   await pass(stage, 49);
-  expect(await namesIn(stage)).toEqual([aside]);
+  expect(await namesIn(stage)).toEqual([deletedFolder]);
   await pass(stage, 100);
   expect(await namesIn(stage)).toEqual([]);
 });
@@ -50,7 +50,7 @@ test('a deleted log does not return after a power failure, and its remaining fil
   const stage = await closedLog(3);
   await stage.waitFor(removeLog(optionsOf(stage), logFolder, decision));
   stage.powerFailure();
-  expect(await namesIn(stage)).toEqual([aside]);
+  expect(await namesIn(stage)).toEqual([deletedFolder]);
   await stage.waitFor(removeDeletedLogs(optionsOf(stage), parent));
   await pass(stage, 200);
   expect(await namesIn(stage)).toEqual([]);

@@ -46,7 +46,7 @@ async function findDamage(stage: StorageHarness, log: PartitionLog): Promise<voi
   }
 }
 
-async function mendAll(log: PartitionLog, fetch: FetchBatches): Promise<readonly RepairOutcome[]> {
+async function repairAll(log: PartitionLog, fetch: FetchBatches): Promise<readonly RepairOutcome[]> {
   const ends: RepairOutcome[] = [];
   for (let tries = 0; log.damaged.length > 0 && tries < 50; tries += 1) {
     const [range] = log.damaged;
@@ -79,7 +79,7 @@ describe('a damaged range', () => {
     const log = await stage.waitFor(openLog(stage, { settings }));
     await findDamage(stage, log);
     expect(log.damaged.length).toBeGreaterThanOrEqual(names.length);
-    const ends = await stage.waitFor(mendAll(log, replicaWith(batches)));
+    const ends = await stage.waitFor(repairAll(log, replicaWith(batches)));
     expect(new Set(ends.map(({ type }) => type))).toEqual(new Set(['repaired']));
     await expectWhole(stage, log);
     expect(log.epochs).toEqual(epochStarts);
@@ -104,7 +104,7 @@ describe('a damaged range', () => {
       const log = await stage.waitFor(openLog(stage, { settings }));
       await findDamage(stage, log);
       expect(log.damaged.length).toBeGreaterThan(0);
-      await stage.waitFor(mendAll(log, replicaWith(batches)));
+      await stage.waitFor(repairAll(log, replicaWith(batches)));
       expect(log.damaged).toEqual([]);
       await expectWhole(stage, log);
     }
@@ -119,7 +119,7 @@ describe('a damaged range', () => {
     const log = await stage.waitFor(openLog(stage, { settings }));
     await findDamage(stage, log);
     expect(log.damaged.length).toBeGreaterThan(0);
-    await stage.waitFor(mendAll(log, replicaWith(batches)));
+    await stage.waitFor(repairAll(log, replicaWith(batches)));
     expect(log.damaged).toEqual([]);
     await expectWhole(stage, log);
   });
@@ -139,7 +139,7 @@ describe('a damaged range', () => {
       });
       const log = await stage.waitFor(openLog(stage, { settings }));
       await findDamage(stage, log);
-      await stage.waitFor(mendAll(log, replicaWith(batches, 1)));
+      await stage.waitFor(repairAll(log, replicaWith(batches, 1)));
       expect(log.damaged, name).toEqual([]);
       await expectWhole(stage, log);
     }
@@ -161,7 +161,7 @@ describe('a damaged range', () => {
       await findDamage(stage, log);
       const damaged = log.damaged;
       expect(damaged.length, what).toBeGreaterThan(0);
-      const [end] = await stage.waitFor(mendAll(log, replicaWith(held)));
+      const [end] = await stage.waitFor(repairAll(log, replicaWith(held)));
       expect(end, what).toMatchObject({ type: 'refused', problem: { type: problem } });
       expect(log.damaged, what).toEqual(damaged);
     }
@@ -173,8 +173,8 @@ describe('a damaged range', () => {
     await changeFile(stage, name, (bytes) => overwritten(bytes, 100, 300));
     const log = await stage.waitFor(openLog(stage, { settings }));
     await findDamage(stage, log);
-    expect(await stage.waitFor(mendAll(log, () => Promise.resolve(undefined)))).toEqual([{ type: 'no-answer' }]);
-    expect(await stage.waitFor(mendAll(log, replicaWith([])))).toMatchObject([{ type: 'no-bytes' }]);
+    expect(await stage.waitFor(repairAll(log, () => Promise.resolve(undefined)))).toEqual([{ type: 'no-answer' }]);
+    expect(await stage.waitFor(repairAll(log, replicaWith([])))).toMatchObject([{ type: 'no-bytes' }]);
     const [range] = log.damaged;
     if (range === undefined) throw new Error('a part is damaged');
     const cutting: FetchBatches = async (from) => {
@@ -193,11 +193,11 @@ describe('a damaged range', () => {
       await changeFile(stage, names[1] ?? '', (bytes) => overwritten(bytes, 100, 300));
       const opened = await stage.waitFor(openLog(stage, { settings }));
       await findDamage(stage, opened);
-      const isCut = (await stage.interruptAfter(mendAll(opened, replicaWith(batches)), operation)) === 'cut';
+      const isCut = (await stage.interruptAfter(repairAll(opened, replicaWith(batches)), operation)) === 'cut';
       if (isCut) cuts += 1;
       const log = await stage.waitFor(openLog(stage, { settings }));
       await findDamage(stage, log);
-      await stage.waitFor(mendAll(log, replicaWith(batches)));
+      await stage.waitFor(repairAll(log, replicaWith(batches)));
       expect(log.damaged).toEqual([]);
       await expectWhole(stage, log);
       if (!isCut) break;
@@ -228,9 +228,9 @@ test('S14: at the log end is not repaired with records of another leader, even i
   const theirs = ours.map((batch, at) =>
     at < 2 ? batch : { ...batch, ownedBytes: withByte(batch.ownedBytes, 15, 9) },
   );
-  const [end] = await stage.waitFor(mendAll(log, replicaWith(theirs)));
+  const [end] = await stage.waitFor(repairAll(log, replicaWith(theirs)));
   expect(end).toMatchObject({ type: 'refused', problem: { type: 'other-epoch', leaderEpoch: 9 } });
-  const [again] = await stage.waitFor(mendAll(log, replicaWith(ours)));
+  const [again] = await stage.waitFor(repairAll(log, replicaWith(ours)));
   expect(again).toEqual({ type: 'repaired' });
 });
 
@@ -250,8 +250,8 @@ test('S14: with the start of an epoch is repaired only when the other replica co
   expect(log.damaged).toMatchObject([{ from: 3, to: 4 }]);
   const whole = replicaWith(held);
   const silent: FetchBatches = (from) => (from === 4 ? Promise.resolve(undefined) : whole(from));
-  expect(await stage.waitFor(mendAll(log, silent))).toEqual([{ type: 'no-answer' }]);
-  expect(await stage.waitFor(mendAll(log, whole))).toEqual([{ type: 'repaired' }]);
+  expect(await stage.waitFor(repairAll(log, silent))).toEqual([{ type: 'no-answer' }]);
+  expect(await stage.waitFor(repairAll(log, whole))).toEqual([{ type: 'repaired' }]);
   expect(log.epochs).toEqual([
     { epoch: 1, start: 0 },
     { epoch: 2, start: 3 },
@@ -277,7 +277,7 @@ describe('a damaged range at the end of a newly opened log', () => {
 
   test('S14: gets back the epochs that were lost with it', async () => {
     const { stage, log } = await withLostEnd();
-    const ends = await stage.waitFor(mendAll(log, replicaWith(batches)));
+    const ends = await stage.waitFor(repairAll(log, replicaWith(batches)));
     expect(ends.map(({ type }) => type)).toEqual(['repaired']);
     expect(log.epochs).toEqual(epochStarts.slice(0, 2));
     expect(await stage.waitFor(readAll(log))).toHaveLength(9);

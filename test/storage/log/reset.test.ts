@@ -19,8 +19,8 @@ const servedOffsets = async (log: PartitionLog): Promise<number> => (await readA
 
 test('a reset log is empty, continues at the given offset, and has the given producer state', async () => {
   const stage = new StorageHarness(1);
-  const told: number[] = [];
-  const log = await stage.waitFor(openLog(stage, { onProgress: ({ generation }) => told.push(generation) }));
+  const reported: number[] = [];
+  const log = await stage.waitFor(openLog(stage, { onProgress: ({ generation }) => reported.push(generation) }));
   await stage.waitFor(fill(log, 0, 20));
   await stage.waitFor(log.resetTo(offset(100), newState));
   expect([log.localLogStartOffset, log.logStartOffset, log.logEndOffset, log.latestEpoch]).toEqual([
@@ -30,7 +30,7 @@ test('a reset log is empty, continues at the given offset, and has the given pro
     undefined,
   ]);
   expect(log.position).toEqual({ generation: 1, written: 100, durable: 100 });
-  expect(told.at(-1)).toBe(1);
+  expect(reported.at(-1)).toBe(1);
   expect((await stage.waitFor(log.findProducerSnapshot()))?.ownedBytes).toEqual(newState);
   await stage.waitFor(fill(log, 100, 5));
   expect(await stage.waitFor(servedOffsets(log))).toBe(5);

@@ -20,9 +20,9 @@ import {
 } from './store-model.ts';
 import { testFolder, testLevelFolder, StorageHarness } from '../harness.ts';
 
-type Harm = (stage: StorageHarness) => boolean;
+type Damage = (stage: StorageHarness) => boolean;
 
-const harms: Readonly<Record<string, Harm>> = {
+const harms: Readonly<Record<string, Damage>> = {
   'a piece of the log of the key-value store': (stage) => stage.stores.damageLog(testLevelFolder),
   'a value in a table of the key-value store': (stage) => stage.stores.flipBit(testLevelFolder),
   'a bit of the sentinel': (stage) => stage.disk.flipBits(1, (path) => path.includes('/sentinel-')).length === 1,

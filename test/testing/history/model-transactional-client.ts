@@ -18,7 +18,7 @@ export class ModelTransactionalClient {
   readonly #positions = new Map<ModelLog, number>();
   #sends: OpenSend[] | undefined;
   #polled: { readonly log: ModelLog; readonly value: LocatedValue[] } | undefined;
-  #isDoomed = false;
+  #mustAbort = false;
 
   constructor(process: number, recorder: ModelRecorder) {
     this.#process = process;
@@ -32,7 +32,7 @@ export class ModelTransactionalClient {
   }
 
   onTruncated(records: ReadonlySet<ModelRecord>): void {
-    if (this.#sends?.some(({ record }) => record !== undefined && records.has(record)) === true) this.#isDoomed = true;
+    if (this.#sends?.some(({ record }) => record !== undefined && records.has(record)) === true) this.#mustAbort = true;
   }
 
   /** Ends the open transaction. */
@@ -40,7 +40,7 @@ export class ModelTransactionalClient {
     const { random } = this.#recorder;
     const sends = this.#sends;
     if (sends === undefined) return;
-    const isComplete = sends.every(({ record }) => record !== undefined) && !this.#isDoomed;
+    const isComplete = sends.every(({ record }) => record !== undefined) && !this.#mustAbort;
     const commits = isComplete && random.chance(0.7);
     const type = random.chance(0.3) ? 'info' : commits ? 'ok' : 'fail';
     const isLarge = new Set(sends.map(({ log }) => log)).size > 1;
@@ -48,14 +48,14 @@ export class ModelTransactionalClient {
       'a transaction is committed in some of its partitions',
       commits && isLarge,
     );
-    const isUndead = this.#recorder.plantFault(
+    const isZombie = this.#recorder.plantFault(
       'a transaction that failed according to its response is committed',
       isComplete && type === 'fail' && sends.length > 0,
     );
     for (const [at, { log, record }] of sends.entries()) {
       // Transactions in the same partition are committed and aborted together.
       const first = sends.findIndex((send) => send.log === log);
-      const state = (commits && !(isTorn && first !== 0)) || isUndead ? 'committed' : 'aborted';
+      const state = (commits && !(isTorn && first !== 0)) || isZombie ? 'committed' : 'aborted';
       if (record !== undefined) record.state = state;
       if (first === at) log.append({ value: '', state: 'marker' });
       log.replicate();
@@ -71,7 +71,7 @@ export class ModelTransactionalClient {
       return { log: random.pick(plain), value: this.#recorder.newValue(), record: undefined };
     });
     this.#polled = undefined;
-    this.#isDoomed = false;
+    this.#mustAbort = false;
     this.#write('invoke', this.#sends);
   }
 
@@ -114,8 +114,8 @@ export class ModelTransactionalClient {
       ...(type === 'invoke' || polled === undefined ? {} : { ...polled.log.at, value: polled.value }),
     };
     const parts = sends.map(({ log, value, record }) => {
-      const told = type === 'ok' && record !== undefined ? ([record.offset, value] as const) : value;
-      return { f: 'send', ...log.at, value: told } as const;
+      const recorded = type === 'ok' && record !== undefined ? ([record.offset, value] as const) : value;
+      return { f: 'send', ...log.at, value: recorded } as const;
     });
     const line = { ...this.#recorder.moment(this.#process), type, f: 'txn', value: [...parts, poll] };
     this.#recorder.write(line as TransactionLine);
