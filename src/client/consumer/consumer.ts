@@ -142,7 +142,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   readonly #assignment: Assignment;
   readonly #fetcher: Fetcher;
   readonly #processors = new Map<RecordProcessor, Promise<void>>();
-  readonly #inHand: UnfinishedRecords;
+  readonly #unfinishedRecords: UnfinishedRecords;
   /**
    * The last records of loops that have ended. The consumer marks these records as finished when the program requests
    * further records.
@@ -157,7 +157,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     this.#client = client;
     this.#assignment = assignment;
     this.#fetcher = fetcher;
-    this.#inHand = new UnfinishedRecords(fetcher);
+    this.#unfinishedRecords = new UnfinishedRecords(fetcher);
   }
 
   /**
@@ -166,11 +166,11 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    * error if the consumer cannot continue. A later loop continues after the last record of the previous loop.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<Item, undefined> {
-    const inHand = this.#startLoop();
+    const unfinishedRecords = this.#startLoop();
     return this.#iteratorOf(
-      inHand,
-      () => inHand.take() as Item | undefined,
-      () => this.#nextRecord(inHand, {}),
+      unfinishedRecords,
+      () => unfinishedRecords.take() as Item | undefined,
+      () => this.#nextRecord(unfinishedRecords, {}),
     );
   }
 
@@ -182,7 +182,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     readonly Item[],
     undefined
   > {
-    const inHand = this.#startLoop();
+    const unfinishedRecords = this.#startLoop();
     const { clock } = this.#client;
     /**
      * Error that occurred when the batch already contained records. The program gets the batch first, and its next read
@@ -191,7 +191,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     let failure: { readonly error: unknown } | undefined;
     const fill = (batch: ConsumedRecord[]): void => {
       try {
-        inHand.takeInto(batch, recordsMax);
+        unfinishedRecords.takeInto(batch, recordsMax);
       } catch (error) {
         if (batch.length === 0) throw error;
         failure = { error };
@@ -209,7 +209,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
       return batch.length === 0 ? undefined : batch;
     };
     const takeLater = async (): Promise<readonly ConsumedRecord[] | undefined> => {
-      const first = await this.#nextRecord(inHand, {});
+      const first = await this.#nextRecord(unfinishedRecords, {});
       if (first === undefined) return undefined;
       const batch: ConsumedRecord[] = [first];
       const endMs = clock.monotonicMs() + waitMs;
@@ -220,7 +220,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
         await this.#fetcher.waitReadable({ timeoutMs });
       }
     };
-    return this.#iteratorOf(inHand, takeNow, takeLater) as AsyncIterableIterator<readonly Item[], undefined>;
+    return this.#iteratorOf(unfinishedRecords, takeNow, takeLater) as AsyncIterableIterator<readonly Item[], undefined>;
   }
 
   /**
@@ -229,7 +229,9 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    */
   async next(options: NextOptions = {}): Promise<Item | undefined> {
     this.#finishPrevious();
-    return (this.#inHand.take() ?? (await this.#nextRecord(this.#inHand, options))) as Item | undefined;
+    return (this.#unfinishedRecords.take() ?? (await this.#nextRecord(this.#unfinishedRecords, options))) as
+      | Item
+      | undefined;
   }
 
   /**
@@ -367,9 +369,9 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    * the program requests further records, because the program has then processed all earlier records.
    */
   #finishPrevious(): void {
-    this.#inHand.finish();
+    this.#unfinishedRecords.finish();
     if (this.#unfinished.size === 0) return;
-    for (const inHand of this.#unfinished) inHand.finish();
+    for (const unfinishedRecords of this.#unfinished) unfinishedRecords.finish();
     this.#unfinished.clear();
   }
 
@@ -378,7 +380,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    * of `takeLater`. If this value is undefined too, the loop ends.
    */
   #iteratorOf<Value>(
-    inHand: UnfinishedRecords,
+    unfinishedRecords: UnfinishedRecords,
     takeNow: () => Value | undefined,
     takeLater: () => Promise<Value | undefined>,
   ): AsyncIterableIterator<Value, undefined> {
@@ -388,7 +390,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
       next: () => {
         if (hasEnded) return Promise.resolve(resultOf<Value>(undefined));
         try {
-          inHand.finish();
+          unfinishedRecords.finish();
           const value = takeNow();
           return value === undefined ? takeLater().then(resultOf) : Promise.resolve({ done: false, value });
         } catch (problem) {
@@ -399,7 +401,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
       // marks this record as finished only when the program requests further records.
       return: () => {
         hasEnded = true;
-        this.#unfinished.add(inHand);
+        this.#unfinished.add(unfinishedRecords);
         return Promise.resolve(resultOf<Value>(undefined));
       },
       [Symbol.asyncIterator]() {
@@ -409,13 +411,13 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   async #nextRecord(
-    inHand: UnfinishedRecords,
+    unfinishedRecords: UnfinishedRecords,
     { timeoutMs = Infinity, signal }: NextOptions,
   ): Promise<Item | undefined> {
     const time = new Deadline(this.#client.clock, { timeoutMs, signal }, 'read a record');
     await time.race(this.#start({}));
     for (;;) {
-      const record = inHand.take();
+      const record = unfinishedRecords.take();
       if (record !== undefined) return record as Item;
       const { remainingMs } = time;
       if (this.#fetcher.isOver || remainingMs <= 0) return undefined;

@@ -99,8 +99,8 @@ export function addPass(
   });
   // The list keeps the passes with tombstones. It also keeps the last pass, because this pass shows up to which offset
   // the log is compacted.
-  const told = known.filter(({ hasTombstones }, at) => hasTombstones || at === known.length - 1);
-  return told.length > compactionPassesMax ? mergeClosest(told) : told;
+  const relevant = known.filter(({ hasTombstones }, at) => hasTombstones || at === known.length - 1);
+  return relevant.length > compactionPassesMax ? mergeClosest(relevant) : relevant;
 }
 
 function mergeClosest(marks: readonly CompactionPass[]): readonly CompactionPass[] {

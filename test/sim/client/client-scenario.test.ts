@@ -14,7 +14,7 @@ test.each([
     const report = await runSeed(briefly, 15);
     expect(report.problem, `make sim SCENARIO=${scenario.name}`).toBeUndefined();
     const counters = new Map(report.counters);
-    for (const sighting of ['client: written', 'client: judged'])
-      expect(counters.get(sighting), sighting).toBeGreaterThan(0);
+    for (const counter of ['client: written', 'client: judged'])
+      expect(counters.get(counter), counter).toBeGreaterThan(0);
   },
 );

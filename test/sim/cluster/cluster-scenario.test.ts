@@ -13,6 +13,6 @@ test('clients of a whole cluster get only correct answers under many faults', { 
     expect(report.problem, `make sim SCENARIO=cluster SEED=${seed}`).toBeUndefined();
     reached.addAll(report.counters);
   }
-  for (const sighting of ['cluster: produce done', 'cluster: poll done', 'cluster: judged'])
-    expect(reached.get(sighting), sighting).toBeGreaterThan(0);
+  for (const counter of ['cluster: produce done', 'cluster: poll done', 'cluster: judged'])
+    expect(reached.get(counter), counter).toBeGreaterThan(0);
 });

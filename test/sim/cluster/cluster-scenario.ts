@@ -491,7 +491,7 @@ class ClusterRun implements ScenarioRun {
   }
 
   /** A leader has reported lost records. A client that has read a lost record starts again. */
-  #onLossSaid({ partition }: TopicIdPartition, leader: BrokerId): void {
+  #onLossLogged({ partition }: TopicIdPartition, leader: BrokerId): void {
     assert(this.#losses !== undefined, 'flushed records are never given up', { partition, leader });
     this.#losses.onLossReported(partition, leader);
     this.#consumers = [];
@@ -517,7 +517,7 @@ class ClusterRun implements ScenarioRun {
         for (const effect of effects) {
           if (effect.type === 'push') reached.count(`cluster: ${effect.lane} push`);
           else reached.count(`cluster: ${effect.type}`);
-          if (effect.type === 'possible-loss') this.#onLossSaid(key, view.brokerId);
+          if (effect.type === 'possible-loss') this.#onLossLogged(key, view.brokerId);
         }
         invariants?.onStep(view, event, effects);
       },

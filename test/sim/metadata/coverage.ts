@@ -21,7 +21,7 @@ export const metadataCoverageCounters = [
   'metadata: Kafka endpoint stored later',
 ] as const;
 
-type Sighting = (typeof metadataCoverageCounters)[number];
+type CoverageCounter = (typeof metadataCoverageCounters)[number];
 
 export class MetadataCoverage {
   readonly #world: SimulatedWorld;
@@ -32,21 +32,21 @@ export class MetadataCoverage {
   }
 
   onVoid(): void {
-    this.#saw('metadata: void batch');
+    this.#countEvent('metadata: void batch');
   }
 
   onBatch(commandCount: number): void {
-    if (commandCount > 1) this.#saw('metadata: batch of several commands');
+    if (commandCount > 1) this.#countEvent('metadata: batch of several commands');
   }
 
   onEntry(delta: MetadataDelta): void {
     const { before, after } = delta;
     for (const topicId of delta.topicsCreated) {
       const { name } = after.topics.get(topicId) ?? { name: '' };
-      if (this.#names.has(name)) this.#saw('metadata: name came back');
+      if (this.#names.has(name)) this.#countEvent('metadata: name came back');
       this.#names.add(name);
     }
-    if (delta.topicsDeleted.size > 0) this.#saw('metadata: topic deleted');
+    if (delta.topicsDeleted.size > 0) this.#countEvent('metadata: topic deleted');
     for (const [topicId, partitions] of delta.partitions)
       for (const partition of partitions) this.#onPartition({ before, after, topicId, partition });
     for (const brokerId of delta.brokers) this.#onBroker(before.brokers.get(brokerId), after.brokers.get(brokerId));
@@ -55,27 +55,27 @@ export class MetadataCoverage {
   #onPartition({ before, after, topicId, partition }: PartitionStep): void {
     const [was, is] = [before, after].map((image) => image.topics.get(topicId)?.partitions[partition]);
     if (is === undefined) return;
-    if (was === undefined) return this.#saw('metadata: partitions added');
-    if (is.inSync.length < was.inSync.length) this.#saw('metadata: in-sync set shrank');
+    if (was === undefined) return this.#countEvent('metadata: partitions added');
+    if (is.inSync.length < was.inSync.length) this.#countEvent('metadata: in-sync set shrank');
     if (is.leader === was.leader) return;
-    if (is.leader === undefined) this.#saw('metadata: partition without a leader');
-    else this.#saw(was.leader === undefined ? 'metadata: leader came back' : 'metadata: leader moved');
+    if (is.leader === undefined) this.#countEvent('metadata: partition without a leader');
+    else this.#countEvent(was.leader === undefined ? 'metadata: leader came back' : 'metadata: leader moved');
   }
 
   #onBroker(was: Broker | undefined, is: Broker | undefined): void {
     if (is === undefined) return;
-    if (was !== undefined && was.brokerEpoch < is.brokerEpoch) this.#saw('metadata: broker began another life');
+    if (was !== undefined && was.brokerEpoch < is.brokerEpoch) this.#countEvent('metadata: broker began another life');
     // The broker registered before the finalisation of the feature level.
     if (was?.state === 'active' && was.endpoints.kafka !== is.endpoints.kafka)
-      this.#saw('metadata: Kafka endpoint stored later');
+      this.#countEvent('metadata: Kafka endpoint stored later');
     if (was?.state === is.state) return;
-    if (is.state === 'active') this.#saw('metadata: broker active');
-    else if (is.state === 'shutting-down') this.#saw('metadata: broker shutting down');
-    else if (was !== undefined) this.#saw('metadata: broker fenced');
+    if (is.state === 'active') this.#countEvent('metadata: broker active');
+    else if (is.state === 'shutting-down') this.#countEvent('metadata: broker shutting down');
+    else if (was !== undefined) this.#countEvent('metadata: broker fenced');
   }
 
-  #saw(sighting: Sighting): void {
-    this.#world.reached.count(sighting);
+  #countEvent(counter: CoverageCounter): void {
+    this.#world.reached.count(counter);
   }
 }
 

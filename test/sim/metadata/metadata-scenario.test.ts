@@ -19,8 +19,8 @@ test(
       expect(report.problem, `make sim SCENARIO=metadata SEED=${seed}`).toBeUndefined();
       reached.addAll(report.counters);
     }
-    for (const sighting of ['metadata: broker active', 'metadata: request done', 'metadata: topic deleted'])
-      expect(reached.get(sighting), sighting).toBeGreaterThan(0);
+    for (const counter of ['metadata: broker active', 'metadata: request done', 'metadata: topic deleted'])
+      expect(reached.get(counter), counter).toBeGreaterThan(0);
   },
 );
 

@@ -207,11 +207,11 @@ class MetadataRun implements ScenarioRun {
   }
 
   #pickEndpoint(): MetadataEndpoint | undefined {
-    const open = this.#doors();
+    const open = this.#openEndpoints();
     return open.length === 0 ? undefined : this.#random.pick(open);
   }
 
-  #doors(): readonly MetadataEndpoint[] {
+  #openEndpoints(): readonly MetadataEndpoint[] {
     const voters = this.#voters.flatMap(({ process, life }) =>
       life === undefined ? [] : [{ process, metadata: life.metadata }],
     );
@@ -225,7 +225,7 @@ class MetadataRun implements ScenarioRun {
 
   /** Sends several requests in one turn, to the controller if possible, so that the run reaches its limits. */
   #askMany(): void {
-    const available = this.#doors();
+    const available = this.#openEndpoints();
     const leader = available.find(({ process }) =>
       this.#voters.some((voter) => voter.process === process && voter.description?.role === 'leader'),
     );

@@ -77,8 +77,8 @@ export class LogUnderTest {
     return life !== undefined && life.isReady && life.home.isAlive() ? life.log : undefined;
   }
 
-  saw(sighting: LogCoverageCounter): void {
-    this.options.world.reached.count(sighting);
+  countEvent(counter: LogCoverageCounter): void {
+    this.options.world.reached.count(counter);
   }
 
   trace(text: string): void {
@@ -153,7 +153,7 @@ export class LogUnderTest {
     const removals = this.#life?.home.on.removals;
     if (removals === undefined) return;
     this.whenHeard(removals.removeOldest(), (hasRemoved) => {
-      if (hasRemoved) this.saw('log: made room');
+      if (hasRemoved) this.countEvent('log: made room');
     });
   }
 
@@ -161,8 +161,8 @@ export class LogUnderTest {
     for (const { path, position } of this.options.flip?.(this.path) ?? []) {
       this.expected.isDamaged = true;
       this.trace(`a bit flips at ${position} of ${path}`);
-      const sighting = counterOfFlip(path);
-      if (sighting !== undefined) this.saw(sighting);
+      const counter = counterOfFlip(path);
+      if (counter !== undefined) this.countEvent(counter);
     }
   }
 
@@ -187,7 +187,7 @@ export class LogUnderTest {
       } as const;
       const answer = await log.read(request);
       const next = checkRead({ expected, log, start }, request, answer);
-      if (!answer.ok && answer.problem.type === 'damaged') this.saw('log: read met damage');
+      if (!answer.ok && answer.problem.type === 'damaged') this.countEvent('log: read met damage');
       if (next === from) return;
       from = next;
     }
@@ -210,7 +210,7 @@ export class LogUnderTest {
     // The last start may have created only an empty log after the deletion.
     const isBegun = log.report.rebuilt.includes('checkpoint') && log.logEndOffset === log.localLogStartOffset;
     if (this.expected.isBeingRemoved && (log.report.wasCreated || isBegun)) {
-      this.saw('log: start found it removed');
+      this.countEvent('log: start found it removed');
       this.expected = new ExpectedLog(this.#startAt);
     }
     this.expected.isBeingRemoved = false;
@@ -220,15 +220,15 @@ export class LogUnderTest {
     const { durable } = expected.position;
     const { truncatingTo, restartingAt, truncatedEnd: cutEnd, lastEnd } = expected;
     this.trace(`opened, ${lastEnd}: ${log.localLogStartOffset} to ${log.logEndOffset}, scanned ${report.scannedBytes}`);
-    for (const sighting of countersOfStart(report, lastEnd)) this.saw(sighting);
+    for (const counter of countersOfStart(report, lastEnd)) this.countEvent(counter);
     expected.checkOpened(log);
-    if (expected.batches.length < before) this.saw('log: start lost what was not durable');
-    if (lastEnd === 'lost power' && log.logEndOffset > durable) this.saw('log: start kept what was not durable');
-    if (expected.isDamaged && report.dropped !== undefined) this.saw('log: start met an end that was spoiled');
+    if (expected.batches.length < before) this.countEvent('log: start lost what was not durable');
+    if (lastEnd === 'lost power' && log.logEndOffset > durable) this.countEvent('log: start kept what was not durable');
+    if (expected.isDamaged && report.dropped !== undefined) this.countEvent('log: start met an end that was spoiled');
     if (restartingAt !== undefined && log.localLogStartOffset === restartingAt)
-      this.saw('log: start finished to begin anew');
+      this.countEvent('log: start finished to begin anew');
     if (truncatingTo === undefined) return;
-    this.saw(
+    this.countEvent(
       log.logEndOffset <= cutEnd
         ? 'log: start finished a truncation'
         : 'log: start met a truncation that was not begun',
@@ -237,7 +237,7 @@ export class LogUnderTest {
 
   #onNotOpened({ home }: Life, fault: unknown): void {
     this.checkFault(fault);
-    this.saw('log: start cut short');
+    this.countEvent('log: start cut short');
     this.trace(`not opened: ${findDiskError(fault)?.message ?? String(fault)}`);
     if (this.options.exitsOnFault) home.ports.exit(fault as FaultError);
     else void delay(home.ports.clock, againMs).then(() => this.start(home));
@@ -256,8 +256,8 @@ export class LogUnderTest {
       return;
     }
     this.failedOnSync = findDiskError(fault)?.facts['operation'] === 'sync';
-    const sighting = counterOfFailure(fault);
-    if (sighting !== undefined) this.saw(sighting);
+    const counter = counterOfFailure(fault);
+    if (counter !== undefined) this.countEvent(counter);
     this.trace(`failed: ${findDiskError(fault)?.message}`);
     const { random, exitsOnFault } = this.options;
     if (exitsOnFault) life.home.ports.exit(fault);
@@ -269,7 +269,7 @@ export class LogUnderTest {
     if (!hadFailed) {
       const { written, durable } = log.position;
       assert(durable === written, 'all batches are durable when the log is closed', { written, durable });
-      this.saw('log: closed');
+      this.countEvent('log: closed');
     }
     this.#onEnded(life, hadFailed ? 'failed' : 'closed');
   }
@@ -299,7 +299,7 @@ export class LogUnderTest {
       const revision = logIndex(this.#removals);
       await removeLog({ on, clock, eventLog, delayMs: random.integerBelow(50) }, this.path, { revision });
       if (!isAlive()) return;
-      this.saw('log: removed');
+      this.countEvent('log: removed');
       this.expected = new ExpectedLog(this.#startAt);
     } catch (fault) {
       if (!(fault instanceof DiskError))

@@ -13,13 +13,8 @@ test('S1 to S8, S13: logs on one disk keep every invariant through any failure',
     expect(report.problem, `make sim SCENARIO=partition-log SEED=${seed}`).toBeUndefined();
     reached.addAll(report.counters);
   }
-  for (const sighting of [
-    'log: truncated',
-    'log: opened, lost power',
-    'log: failed on a sync',
-    'log: rolled by itself',
-  ])
-    expect(reached.get(sighting), sighting).toBeGreaterThan(0);
+  for (const counter of ['log: truncated', 'log: opened, lost power', 'log: failed on a sync', 'log: rolled by itself'])
+    expect(reached.get(counter), counter).toBeGreaterThan(0);
 });
 
 test('the same log seed gives the same history', async () => {

@@ -37,7 +37,7 @@ const rareEvents: readonly string[] = ['log: start found it removed', 'log: bit 
 export const partitionLogScenario: Scenario = {
   name: 'partition-log',
   mustReach: [
-    ...logCoverageCounters.filter((sighting) => !rareEvents.includes(sighting)),
+    ...logCoverageCounters.filter((counter) => !rareEvents.includes(counter)),
     ...diskFaults,
     ...faultKinds.filter((kind) => !without.includes(kind)).map(faultCounter),
     'process exited on a fault',

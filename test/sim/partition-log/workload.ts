@@ -70,8 +70,8 @@ export class LogWorkload {
     let epoch: number | undefined = log.latestEpoch;
     for (let count = this.#random.integerBetween(1, 3); count > 0; count -= 1) {
       const batch = maker.after(end, epoch);
-      if (batch.baseOffset > end) this.#subject.saw('log: left a gap');
-      if (batch.leaderEpoch !== epoch) this.#subject.saw('log: opened an epoch');
+      if (batch.baseOffset > end) this.#subject.countEvent('log: left a gap');
+      if (batch.leaderEpoch !== epoch) this.#subject.countEvent('log: opened an epoch');
       batches.push(batch);
       end = batch.nextOffset;
       epoch = batch.leaderEpoch;
@@ -84,8 +84,8 @@ export class LogWorkload {
     this.#appends += 1;
     this.#subject.whenHeard(appended, () => {
       this.#appends -= 1;
-      this.#subject.saw('log: appended');
-      if (log.segments.length > segments) this.#subject.saw('log: rolled by itself');
+      this.#subject.countEvent('log: appended');
+      if (log.segments.length > segments) this.#subject.countEvent('log: rolled by itself');
       assert(log.position.written >= end, 'S7: an append resolves when the batch is written', { end, ...log.position });
     });
   }
@@ -95,7 +95,7 @@ export class LogWorkload {
     const { generation } = log.position;
     this.#subject.trace(`flush ${logEndOffset}`);
     this.#subject.whenHeard(log.flush(), () => {
-      this.#subject.saw('log: flushed');
+      this.#subject.countEvent('log: flushed');
       const { durable } = log.position;
       const isCut = log.position.generation !== generation;
       assert(isCut || durable >= logEndOffset, 'S7: a flush resolves when all batches are durable', {
@@ -118,7 +118,7 @@ export class LogWorkload {
       (answer) => {
         this.#reads -= 1;
         const next = checkRead({ expected, log, start }, request, answer);
-        this.#subject.saw(
+        this.#subject.countEvent(
           answer.ok
             ? 'log: read'
             : answer.problem.type === 'damaged'
@@ -127,11 +127,11 @@ export class LogWorkload {
         );
         if (!answer.ok) return;
         const { length } = answer.value.ownedBytes;
-        if (length === 0) this.#subject.saw('log: read nothing');
-        else if (next < log.logEndOffset) this.#subject.saw('log: read to its budget');
-        if (log.position.generation !== generation) this.#subject.saw('log: truncated while it was read');
+        if (length === 0) this.#subject.countEvent('log: read nothing');
+        else if (next < log.logEndOffset) this.#subject.countEvent('log: read to its budget');
+        if (log.position.generation !== generation) this.#subject.countEvent('log: truncated while it was read');
         if (!hadFailed) return;
-        this.#subject.saw('log: read while it had failed');
+        this.#subject.countEvent('log: read while it had failed');
         const trusted = this.#subject.failedOnSync ? durable : written;
         assert(length === 0 || next <= trusted, 'S6: after a failed flush, only durable batches are served', {
           next,
@@ -165,8 +165,8 @@ export class LogWorkload {
     const timestampMs = Math.max(0, maker.nowMs - this.#random.integerBelow(600));
     const moved = log.localLogStartOffset;
     this.#subject.whenHeard(log.findByTime(timestampMs), (answer) => {
-      this.#subject.saw('log: looked up a time');
-      if (answer.ok && answer.value !== undefined) this.#subject.saw('log: found a time');
+      this.#subject.countEvent('log: looked up a time');
+      if (answer.ok && answer.value !== undefined) this.#subject.countEvent('log: found a time');
       if (log.localLogStartOffset === moved) checkTimestampLookup({ expected, log, start }, timestampMs, answer);
     });
   }
@@ -181,7 +181,7 @@ export class LogWorkload {
     const { logEndOffset } = log;
     const { generation } = log.position;
     this.#subject.whenHeard(log.roll(), () => {
-      this.#subject.saw('log: rolled by its owner');
+      this.#subject.countEvent('log: rolled by its owner');
       const isCut = log.position.generation !== generation;
       assert(isCut || log.position.durable >= logEndOffset, 'S7: a segment is durable before the next one starts', {
         logEnd: logEndOffset,
@@ -203,9 +203,9 @@ export class LogWorkload {
       const isRight = end === Math.max(kept.at(-1)?.nextOffset ?? 0, log.localLogStartOffset);
       assert(isRight || expected.isDamaged, 'S4: a truncation removes exactly the batches after its end', facts);
       expected.truncated(kept);
-      this.#subject.saw('log: truncated');
-      if (log.segments.length < segments) this.#subject.saw('log: truncated across segments');
-      if (end > to) this.#subject.saw('log: truncated below its start');
+      this.#subject.countEvent('log: truncated');
+      if (log.segments.length < segments) this.#subject.countEvent('log: truncated across segments');
+      if (end > to) this.#subject.countEvent('log: truncated below its start');
     });
   }
 
@@ -229,7 +229,7 @@ export class LogWorkload {
           logEnd: log.logEndOffset,
         },
       );
-      this.#subject.saw('log: began anew further on');
+      this.#subject.countEvent('log: began anew further on');
     });
   }
 
@@ -244,7 +244,7 @@ export class LogWorkload {
       return Buffer.from(expected.producersAt(keptAt));
     };
     this.#subject.whenHeard(log.saveProducerSnapshot(encode), () => {
-      this.#subject.saw('log: producers kept');
+      this.#subject.countEvent('log: producers kept');
       if (log.position.generation !== generation) return;
       assert(log.position.durable >= keptAt, 'S7: a producer snapshot must not cover batches that are not durable', {
         keptAt,
@@ -262,7 +262,7 @@ export class LogWorkload {
       // The owner reads the state before the operation.
       // If a truncation ran during the operation, the result is outdated.
       if (log.position.generation !== generation || this.#isCut || keptAt !== expected.producersKeptAt) return;
-      if (state !== undefined) this.#subject.saw('log: producers found');
+      if (state !== undefined) this.#subject.countEvent('log: producers found');
       expected.checkProducers(log, state);
     });
   }
@@ -315,8 +315,8 @@ export class LogWorkload {
         assert(logStartOffset === larger(wanted, known.partition), 'the log start offset is the requested one', facts);
       if (how === 'retention' && localLogStartOffset > known.local) this.#judgeRetention(rule, localLogStartOffset);
       if (localLogStartOffset > known.local)
-        this.#subject.saw(how === 'local' ? 'log: local start moved' : 'log: let go by retention');
-      if (logStartOffset > known.partition) this.#subject.saw('log: partition start moved');
+        this.#subject.countEvent(how === 'local' ? 'log: local start moved' : 'log: let go by retention');
+      if (logStartOffset > known.partition) this.#subject.countEvent('log: partition start moved');
       expected.localStart = localLogStartOffset;
       expected.partitionStart = logStartOffset;
       expected.startsAtMost = undefined;
@@ -356,7 +356,7 @@ export class LogWorkload {
   }
 
   #changeSettings(log: PartitionLog): void {
-    this.#subject.saw('log: settings changed');
+    this.#subject.countEvent('log: settings changed');
     log.changeSettings(drawSettings(this.#random));
   }
 

@@ -27,7 +27,7 @@ export const raftCoverageCounters = [
   'raft: group of entries in one write',
   'raft: restart with a log',
 ] as const;
-type Sighting = (typeof raftCoverageCounters)[number];
+type CoverageCounter = (typeof raftCoverageCounters)[number];
 
 export class RaftCoverage implements RaftWatch {
   readonly #world: SimulatedWorld;
@@ -41,60 +41,60 @@ export class RaftCoverage implements RaftWatch {
   onStart(view: RaftView): void {
     this.#guarded(() => {
       this.#invariants.onStart(view);
-      if (view.log.last.index > 0) this.#saw('raft: restart with a log');
+      if (view.log.last.index > 0) this.#countEvent('raft: restart with a log');
     });
   }
 
   onStep(view: RaftView, event: RaftEvent, effects: readonly RaftEffect[]): void {
     this.#guarded(() => {
       this.#invariants.onStep(view, event, effects);
-      if (event.type === 'compacted') this.#saw('raft: compaction');
+      if (event.type === 'compacted') this.#countEvent('raft: compaction');
       if (event.type === 'message') this.#onMessage(view, event.message);
       for (const effect of effects) this.#onEffect(effect);
     });
   }
 
   #onMessage(view: RaftView, message: RaftMessage): void {
-    if (message.term < view.term) this.#saw('raft: stale message');
-    if (message.type === 'pre-vote-reply' && !message.granted) this.#saw('raft: pre-vote refused');
-    if (message.type === 'vote-reply' && !message.granted) this.#saw('raft: vote refused');
-    if (message.type === 'append-rejection') this.#saw('raft: append rejected');
+    if (message.term < view.term) this.#countEvent('raft: stale message');
+    if (message.type === 'pre-vote-reply' && !message.granted) this.#countEvent('raft: pre-vote refused');
+    if (message.type === 'vote-reply' && !message.granted) this.#countEvent('raft: vote refused');
+    if (message.type === 'append-rejection') this.#countEvent('raft: append rejected');
   }
 
   #onEffect(effect: RaftEffect): void {
     switch (effect.type) {
       case 'became-leader':
         this.#leaders += 1;
-        if (this.#leaders > 1) this.#saw('raft: leader change');
+        if (this.#leaders > 1) this.#countEvent('raft: leader change');
         return;
       case 'persist':
-        if (effect.truncateFrom !== undefined) this.#saw('raft: truncation');
-        if (effect.entries.length > 1) this.#saw('raft: group of entries in one write');
+        if (effect.truncateFrom !== undefined) this.#countEvent('raft: truncation');
+        if (effect.entries.length > 1) this.#countEvent('raft: group of entries in one write');
         return;
       case 'install-snapshot':
-        this.#saw('raft: snapshot installed');
+        this.#countEvent('raft: snapshot installed');
         return;
       case 'voters-changed':
-        this.#saw('raft: voters changed');
+        this.#countEvent('raft: voters changed');
         return;
       case 'proposal-outcome-unknown':
-        this.#saw('raft: outcome unknown');
+        this.#countEvent('raft: outcome unknown');
         return;
       case 'read-ready':
-        this.#saw('raft: read confirmed');
+        this.#countEvent('raft: read confirmed');
         return;
       case 'transfer-ended':
-        if (effect.outcome === 'done') this.#saw('raft: transfer done');
+        if (effect.outcome === 'done') this.#countEvent('raft: transfer done');
         return;
       case 'load-entries':
-        if (effect.purpose.type === 'replicate') this.#saw('raft: entries loaded for a follower');
+        if (effect.purpose.type === 'replicate') this.#countEvent('raft: entries loaded for a follower');
         return;
       default:
     }
   }
 
-  #saw(sighting: Sighting): void {
-    this.#world.reached.count(sighting);
+  #countEvent(counter: CoverageCounter): void {
+    this.#world.reached.count(counter);
   }
 
   #guarded(look: () => void): void {

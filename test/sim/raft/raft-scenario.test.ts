@@ -17,8 +17,8 @@ test('voters keep every invariant under many faults, and recover', { timeout: 60
     expect(report.problem, `make sim SCENARIO=raft SEED=${seed}`).toBeUndefined();
     reached.addAll(report.counters);
   }
-  for (const sighting of ['raft: leader change', 'raft: snapshot installed', 'raft: voters changed'])
-    expect(reached.get(sighting), sighting).toBeGreaterThan(0);
+  for (const counter of ['raft: leader change', 'raft: snapshot installed', 'raft: voters changed'])
+    expect(reached.get(counter), counter).toBeGreaterThan(0);
 });
 
 test('the same voter seed gives the same history', async () => {
