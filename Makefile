@@ -1,15 +1,15 @@
-# Odradek. Bare `make` lists the targets. Needs Node >= 20.19, npm and make, nothing else; what a target needs is installed
-# and built by itself, once.
+# Builds, tests and runs Odradek. `make` without a target lists the targets. The requirements are Node.js 20.19 or later,
+# npm and make. Each target installs the packages and builds the files that it needs.
 .DEFAULT_GOAL := help
 SHELL := bash
 # Without --norc, bash reads ~/.bashrc when standard input is a socket, and stops at the first unset variable there.
 .SHELLFLAGS := --norc -euo pipefail -c
 BIN := node_modules/.bin
-# npm writes it last.
+# npm writes this file at the end of an installation.
 INSTALLED := node_modules/.package-lock.json
 GENERATED := src/wire/generated/descriptors.binpb
 PROGRAM := dist/bin/main.js
-# Another build may be tried out with the same commands.
+# If ODRADEK_LOCAL_PROGRAM names another program, the cluster targets run that program and build nothing.
 BUILT := $(if $(ODRADEK_LOCAL_PROGRAM),,$(PROGRAM))
 
 .PHONY: help

@@ -1,5 +1,5 @@
 /**
- * `make python`: a Python client, generated from `proto/`, writes and reads through both ports of a node.
+ * `make python`: a Python client, generated from `proto/`, writes and reads records with `RecordService` and `LogService`.
  *
  * Without Python, the program skips the test and prints a message. The Python packages are installed in `build/python`.
  */

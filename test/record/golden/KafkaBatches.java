@@ -1,4 +1,4 @@
-// Makes the batches of this folder with Kafka's own client, and reads batches with it. README.md says how to run it.
+// Uses Kafka's Java client to write the batches of this folder and to read batches. README.md explains how to run it.
 import java.nio.ByteBuffer;
 import java.nio.file.*;
 import java.util.*;
