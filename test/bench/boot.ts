@@ -205,7 +205,7 @@ console.log(
 );
 console.log(
   row(
-    'fresh data folder: and names a leader',
+    'fresh data folder: a leader is known',
     fresh.map(({ ledMs }) => ledMs),
   ),
 );
@@ -217,7 +217,7 @@ console.log(
 );
 console.log(
   row(
-    'restart: and names a leader',
+    'restart: a leader is known',
     again.map(({ ledMs }) => ledMs),
   ),
 );

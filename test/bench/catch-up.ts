@@ -27,7 +27,9 @@ try {
   const paced = produceRequests(topic, batchOf(pacedBytes));
   await steady(paced, () => false, 3_000);
   await away.kill();
-  await quorum.until('it is missed', async () => ((await inSync()) === 2 ? true : undefined));
+  await quorum.until('the killed broker has left the in-sync replicas', async () =>
+    (await inSync()) === 2 ? true : undefined,
+  );
   const large = produceRequests(topic, batchOf(128 * 1024));
   const startMs = performance.now();
   for (let sent = 0; sent < missedBytes; sent += 100 * 128 * 1024)
@@ -54,9 +56,9 @@ try {
   const [p99Before, p99During] = [at(before, 0.99), at(during, 0.99)];
   console.log(`caught up in ${(tookMs / 1000).toFixed(1)} s: ${rate.toFixed(0)} MB/s`);
   console.log(`acks=all, ${pacedBytes / 1024} KiB every ${pacedEveryMs} ms`);
-  console.log(`  without it     p50 ${at(before, 0.5).toFixed(1)} ms, p99 ${p99Before.toFixed(1)} ms`);
-  console.log(`  as it catches up  p50 ${at(during, 0.5).toFixed(1)} ms, p99 ${p99During.toFixed(1)} ms`);
-  console.log(`  p99 moved by ${(p99During / p99Before).toFixed(2)}; goal: ${goal} at most`);
+  console.log(`  before catch-up  p50 ${at(before, 0.5).toFixed(1)} ms, p99 ${p99Before.toFixed(1)} ms`);
+  console.log(`  during catch-up  p50 ${at(during, 0.5).toFixed(1)} ms, p99 ${p99During.toFixed(1)} ms`);
+  console.log(`  p99 changed by ${(p99During / p99Before).toFixed(2)}; goal: ${goal} at most`);
 } finally {
   await quorum.end({ keepData: false });
 }
@@ -91,7 +93,7 @@ async function makeTopic(
     quorum.members.map(({ process: each }) => each.addresses.api),
     name,
   );
-  const leader = await quorum.until(`topic ${name} is led`, async () => {
+  const leader = await quorum.until(`topic ${name} has leaders`, async () => {
     const isThere = (await places.createTopic(1, 3)) && (await places.refresh());
     const [partition] = places.partitions;
     await delay(50);

@@ -111,7 +111,7 @@ async function measureThroughBroker(): Promise<void> {
   try {
     const brokers = quorum.members.map(({ process: each }) => each.addresses.api);
     const places = new RecordPartitions(brokers, 'bench');
-    await quorum.until('the topic is made', async () => ((await places.createTopic(1, 1)) ? true : undefined));
+    await quorum.until('the topic is created', async () => ((await places.createTopic(1, 1)) ? true : undefined));
     places.close();
     const client = await connect({ brokers });
     const producer = client.producer();

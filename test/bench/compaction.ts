@@ -67,11 +67,11 @@ async function manyKeys(): Promise<void> {
       `${keysCount / 1e6} million keys, ${keyBytesMax / mebibyte} MiB for them, a log of ${(before / 1e9).toFixed(2)} GB`,
     );
     console.log(
-      `  ${passes} passes, ${(readBytes / 1e9).toFixed(1)} GB gone through, memory grew by ${(memoryBytes / mebibyte).toFixed(0)} MiB at most`,
+      `  ${passes} passes, ${(readBytes / 1e9).toFixed(1)} GB read, memory grew by ${(memoryBytes / mebibyte).toFixed(0)} MiB at most`,
     );
     printCost('a plain copy of the files', copied, before);
     printCost('compaction, per GB of the log', cost, before);
-    printCost('compaction, per GB gone through', cost, readBytes);
+    printCost('compaction, per GB read', cost, readBytes);
     await target.end();
   } finally {
     await fs.rm(root, { recursive: true, force: true });
@@ -127,7 +127,7 @@ async function compact(log: PartitionLog): Promise<{ passes: number; readBytes: 
         return Promise.resolve(true);
       },
     });
-    assert(end.type === 'compacted', 'nothing comes between', () => ({ ...end }));
+    assert(end.type === 'compacted', 'the compaction pass completes', () => ({ ...end }));
     total.passes += 1;
   }
 }
@@ -198,7 +198,7 @@ async function besideOthers(): Promise<void> {
       await delay(restMs);
     }
     console.log(
-      `  p99 of writers moved by ${median(ratios.write).toFixed(2)}, of readers by ${median(ratios.read).toFixed(2)}; goal: ${goal} at most`,
+      `  p99 of writers changed by ${median(ratios.write).toFixed(2)}, of readers by ${median(ratios.read).toFixed(2)}; goal: ${goal} at most`,
     );
   } finally {
     await quorum.end({ keepData: false });
@@ -233,7 +233,7 @@ async function measureLatencies(orders: BenchTopic, news: BenchTopic): Promise<L
 
 async function makeTopic(quorum: LocalQuorum, api: string, name: string): Promise<BenchTopic> {
   const places = new RecordPartitions([api], name);
-  await quorum.until(`topic ${name} is led`, async () => {
+  await quorum.until(`topic ${name} has leaders`, async () => {
     const isThere = (await places.createTopic(1, 1)) && (await places.refresh());
     await delay(50);
     return (isThere && places.partitions[0]?.endpoint !== undefined) || undefined;
@@ -267,7 +267,7 @@ async function configure(api: string, name: string, set: Readonly<Record<string,
     replyCodec: updateTopicResponseCodec,
     deadlineMs: 5_000,
   });
-  assert(changed.ok, 'a topic takes its configs', () => ({ ...changed }));
+  assert(changed.ok, 'the config change succeeds', () => ({ ...changed }));
 }
 
 function keyedBatch(round: number, sizeBytes: number): Uint8Array {

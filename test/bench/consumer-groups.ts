@@ -114,7 +114,7 @@ async function measureTakeover(quorum: LocalQuorum, places: RecordPartitions): P
   const rest = new RecordPartitions(others);
   const killedMs = performance.now();
   await broker.process.kill();
-  await quorum.until('others lead the groups', async () => {
+  await quorum.until('another broker is the coordinator', async () => {
     const leader = await findCoordinator(rest, group, 0);
     return leader === undefined || leader === former ? undefined : leader;
   });
@@ -155,7 +155,7 @@ async function measureRebalance(client: OdradekClient): Promise<void> {
   const until = async (members: number): Promise<string> => {
     const startMs = performance.now();
     while (!isShared(members)) {
-      if (performance.now() - startMs > 60_000) throw new Error(`${members} members do not come to share`);
+      if (performance.now() - startMs > 60_000) throw new Error(`${members} members did not finish their rebalance`);
       await delay(5);
     }
     return `${(performance.now() - startMs).toFixed(0)} ms`;
@@ -205,7 +205,7 @@ async function measureStalled(client: OdradekClient): Promise<void> {
     return `${median(rates).toFixed(0)} records/s (${more.toFixed(0)} %)`;
   };
   console.log(
-    `alone ${median(alone).toFixed(0)} records/s; beside a consumer that stands still ${figure(beside)}, and while that one is being filled ${figure(filling)}`,
+    `alone ${median(alone).toFixed(0)} records/s; with a stalled consumer ${figure(beside)}, while the buffer of the stalled consumer fills ${figure(filling)}`,
   );
 }
 
@@ -213,7 +213,7 @@ const quorum = await LocalQuorum.start(3, { roles: 'quorum,broker' });
 try {
   const endpoints = quorum.members.map(({ process: each }) => each.addresses.api);
   const client = await connect({ brokers: endpoints, timeoutMs: 30_000 });
-  const made = await quorum.until('topics are made on three brokers', async () => {
+  const made = await quorum.until('topics are created on three brokers', async () => {
     const { topics } = client.admin();
     await topics.create('read', { partitions: 4, ifNotExists: true }).catch(() => undefined);
     return topics.create(topic, { partitions: partitionCount, ifNotExists: true }).catch(() => undefined);
@@ -225,7 +225,7 @@ try {
   const places = new RecordPartitions(endpoints);
   console.log(`resident before: ${resident()}`);
   // The first group of a cluster creates the topic that stores all groups.
-  await quorum.until('a group can begin', () => findCoordinator(places, cycleThrough(groups, 0), 0));
+  await quorum.until('a group has a coordinator', () => findCoordinator(places, cycleThrough(groups, 0), 0));
   const parts: Readonly<Record<string, () => Promise<void>>> = {
     async commits() {
       await measureCommits(places, topicId);

@@ -3,6 +3,6 @@
  */
 export function cycleThrough<Value>(values: readonly Value[], number: number): Value {
   const value = values[number % values.length];
-  if (value === undefined) throw new Error('there is nothing to pick from');
+  if (value === undefined) throw new Error('the list is empty');
   return value;
 }

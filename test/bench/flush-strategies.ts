@@ -55,7 +55,7 @@ async function main(): Promise<void> {
   const root = await fs.mkdtemp(join(process.env['ODRADEK_BENCH_FOLDER'] ?? tmpdir(), 'odradek-flush-'));
   try {
     const cold = await ColdReader.open(join(root, 'cold'));
-    console.log('logs  way            acks/s    p50 ms    p99 ms  cold read p99 ms  device B/B  batches/flush');
+    console.log('logs  strategy       acks/s    p50 ms    p99 ms  cold read p99 ms  device B/B  batches/flush');
     for (const logs of logCounts) {
       const seen = new Map<string, Figures[]>();
       for (let round = 0; round < rounds; round += 1) {

@@ -98,7 +98,7 @@ export class LogTarget implements AppendTarget {
         while ((waiting[0]?.upTo ?? Infinity) <= upTo) waiting.shift()?.resolve();
       },
     });
-    if (!opened.ok) throw new Error('the log is refused');
+    if (!opened.ok) throw new Error('the log cannot be opened');
     return new LogTarget(disk, name, opened.value, waiting);
   }
 

@@ -17,7 +17,7 @@ const programs = [
   { file: 'flush-strategies.ts', about: 'flush strategies' },
   { file: 'records.ts', about: 'records' },
   { file: 'partition-log.ts', about: 'partition log' },
-  { file: 'partition-handle.ts', about: 'partition door' },
+  { file: 'partition-handle.ts', about: 'partition handle' },
   { file: 'record-throughput.ts', about: 'records through brokers' },
   { file: 'client-consumer.ts', about: 'consumer' },
   { file: 'consumer-groups.ts', about: 'consumer groups' },
@@ -26,13 +26,13 @@ const programs = [
   { file: 'replica-copy.ts', about: 'copies of partitions to new replicas' },
   { file: 'transactions.ts', about: 'transactions of the client library' },
   { file: 'catch-up.ts', about: 'a restarted broker copies missing records' },
-  { file: 'broker-memory.ts', about: 'brokers with little to do' },
+  { file: 'broker-memory.ts', about: 'memory of brokers with low load' },
 ];
 
 const wanted = (process.env['ONLY'] ?? '').split(',').filter((name) => name !== '');
 const names = programs.map(({ file }) => file.replace('.ts', ''));
 const unknown = wanted.filter((name) => !names.includes(name));
-if (unknown.length > 0) throw new Error(`no such part: ${unknown.join(', ')}; there are ${names.join(', ')}`);
+if (unknown.length > 0) throw new Error(`unknown part: ${unknown.join(', ')}; there are ${names.join(', ')}`);
 let failed = 0;
 for (const { file, about } of programs) {
   if (wanted.length > 0 && !wanted.includes(file.replace('.ts', ''))) continue;

@@ -152,7 +152,7 @@ try {
   const { ms, bytes } = await snapshot(first);
   console.log(`snapshot: ${(bytes / 1024 / 1024).toFixed(1)} MiB in ${ms.toFixed(0)} ms`);
   const commitIndex = Math.max(...(await quorum.waitForLeader()).map((reply) => reply.commitIndex));
-  console.log(`a new observer has everything after ${(await catchUp(quorum, commitIndex)).toFixed(0)} ms`);
+  console.log(`a new observer has caught up after ${(await catchUp(quorum, commitIndex)).toFixed(0)} ms`);
   for (const pageSize of pageSizes) {
     const latencies = await pageLatencies(first, pageSize);
     const [middle, worst] = [at(latencies, 0.5).toFixed(1), at(latencies, 1).toFixed(1)];

@@ -40,7 +40,7 @@ const turns = 5;
 const recordBytes = 1000;
 const timeMs = 1_700_000_000_000;
 
-const root = await fs.mkdtemp(join(process.env['ODRADEK_BENCH_FOLDER'] ?? tmpdir(), 'odradek-door-'));
+const root = await fs.mkdtemp(join(process.env['ODRADEK_BENCH_FOLDER'] ?? tmpdir(), 'odradek-partition-handle-'));
 const clock = new NodeClock();
 const on = new LogDisk(new NodeDisk(root));
 const silent: EventLog = { emit() {}, with: () => silent };
@@ -89,7 +89,7 @@ async function openLog(): Promise<Target> {
       while ((waiting[0]?.upTo ?? Infinity) <= durable) waiting.shift()?.onEnd();
     },
   });
-  if (!opened.ok) throw new Error('the log is refused');
+  if (!opened.ok) throw new Error('the log cannot be opened');
   const log = opened.value;
   return {
     take(ownedBytes, onEnd) {
@@ -130,7 +130,7 @@ async function openPartitionHandle(): Promise<Target> {
       throw bug;
     },
   });
-  if (!opened.ok) throw new Error('the log is refused');
+  if (!opened.ok) throw new Error('the log cannot be opened');
   const driver = opened.value;
   driver.onMetadata(metadata);
   return {
@@ -194,7 +194,7 @@ async function compare(sizeBytes: number): Promise<string> {
       .padStart(9),
     median(({ partitionHandle }) => partitionHandle)
       .toFixed(0)
-      .padStart(10),
+      .padStart(12),
     median(({ log, partitionHandle }) => partitionHandle / log)
       .toFixed(2)
       .padStart(6),
@@ -237,7 +237,7 @@ function stepTimes(ownedBytes: Uint8Array, count: number): readonly number[] {
 }
 
 try {
-  console.log('batch KiB  log MB/s  door MB/s  ratio (medians of the turns)');
+  console.log('batch KiB  log MB/s  handle MB/s  ratio (medians of the turns)');
   for (const sizeBytes of batchSizes) console.log(await compare(sizeBytes));
   const template = batchOf(64 * kibibyte);
   stepTimes(template, 50_000);

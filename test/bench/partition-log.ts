@@ -44,7 +44,7 @@ const parts: Readonly<Record<string, () => Promise<void>>> = {
 const wanted = process.argv.length > 2 ? process.argv.slice(2) : Object.keys(parts);
 const unknown = wanted.filter((name) => !(name in parts));
 if (unknown.length > 0)
-  throw new Error(`no such part: ${unknown.join(', ')}; there are ${Object.keys(parts).join(', ')}`);
+  throw new Error(`unknown part: ${unknown.join(', ')}; there are ${Object.keys(parts).join(', ')}`);
 
 const root = await fs.mkdtemp(join(process.env['ODRADEK_BENCH_FOLDER'] ?? tmpdir(), 'odradek-log-'));
 const disk = new BenchDisk(root);
@@ -137,7 +137,7 @@ async function cachedReads(): Promise<void> {
     }
   }
   compare('reads of 1 MiB from the page cache, MB/s', median(raw), median(ours.stamps), '>= 0.7');
-  compare('the same with every checksum, as consumers have them', median(raw), median(ours.whole), '>= 0.7');
+  compare('the same reads with verification of all checksums', median(raw), median(ours.whole), '>= 0.7');
   await file.close();
   await target.end();
 }
@@ -177,7 +177,7 @@ async function manySegments(): Promise<void> {
   const startMs = performance.now();
   const again = await LogTarget.open(disk, settings, target.name);
   const openMs = performance.now() - startMs;
-  if (again.log.report.scannedBytes > 0) throw new Error('a log that was closed in order is not looked at');
+  if (again.log.report.scannedBytes > 0) throw new Error('the log was scanned after a clean stop');
   await again.end();
   printResult('opening 1,000 segments after a clean stop', `${openMs.toFixed(0)} ms`, '< 2000 ms');
 }
@@ -204,7 +204,7 @@ async function growth(): Promise<void> {
     `${before.toFixed(2)} -> ${after.toFixed(2)} ms = ${(after / before).toFixed(2)}`;
   printResult(`p99 of an append, at 50 MB -> at ${gigabytes} GB`, growthOf(small.appendMs, large.appendMs), '<= 1.3');
   printResult(`p99 of a fetch, at 50 MB -> at ${gigabytes} GB`, growthOf(small.fetchMs, large.fetchMs), '<= 1.3');
-  printResult(`heap that ${gigabytes} GB took at most`, `${(heapMost / 1e6).toFixed(1)} MB`, '<= 20 MB');
+  printResult(`maximum heap for ${gigabytes} GB`, `${(heapMost / 1e6).toFixed(1)} MB`, '<= 20 MB');
   await target.end();
 }
 

@@ -148,7 +148,7 @@ const quorum = await LocalQuorum.start(3);
 try {
   const plain = await plainLevel(folder);
   const [first] = await quorum.waitForLeader();
-  if (first?.leaderId === undefined || first.clusterId === undefined) throw new Error('a led quorum has a leader');
+  if (first?.leaderId === undefined || first.clusterId === undefined) throw new Error('the quorum has a leader');
   const { clusterId } = first;
   const leader = quorum.member(first.leaderId).calls;
   const epoch = await counterEpoch(leader, clusterId);

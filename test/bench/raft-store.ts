@@ -47,7 +47,7 @@ async function raftStore(root: string): Promise<{ append: Append; close(): Promi
   const disk = new NodeDisk(root);
   const identity = { nodeId: nodeId(1), clusterId: undefined };
   const directory = await StorageDirectory.open({ disk, folder: 'voter', random: new NodeRandom(), ...identity });
-  if (!directory.ok) throw new Error('the directory is refused');
+  if (!directory.ok) throw new Error('the directory cannot be opened');
   const stores = new LevelKeyValueStores(root);
   const opened = await RaftStore.open({ disk, stores, directory: directory.value, recentBytesMax: 0 });
   if (!opened.ok) throw new Error(opened.problem.what);

@@ -78,7 +78,7 @@ export function produceRequests(
   const channel = connect();
   const stream = open(channel, 'odradek.v1.LogService/ProduceStream', (ownedMessage) => {
     const answer = produceStreamResponseCodec.decode(ownedMessage);
-    if (!answer.ok || answer.value.results[0]?.problem !== undefined) throw new Error('a batch was refused');
+    if (!answer.ok || answer.value.results[0]?.problem !== undefined) throw new Error('a batch was rejected');
     waiting.get(answer.value.number)?.();
     waiting.delete(answer.value.number);
   });

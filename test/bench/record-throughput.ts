@@ -105,7 +105,7 @@ async function makeTopic(name: string, replicas: number): Promise<BenchTopic> {
     quorum.members.map(({ process: each }) => each.addresses.api),
     name,
   );
-  const endpoint = await quorum.until(`topic ${name} is led`, async () => {
+  const endpoint = await quorum.until(`topic ${name} has leaders`, async () => {
     const isThere = (await places.createTopic(1, replicas)) && (await places.refresh());
     const [partition] = places.partitions;
     await delay(50);

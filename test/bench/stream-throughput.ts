@@ -239,7 +239,7 @@ async function call(endpoint: string, plainPort: number): Promise<void> {
   print('64 KiB listener -> caller', await median(channel, () => toCaller(channel, large)), gigabytes);
   print('100 B  caller -> listener', await median(channel, () => toListener(channel, small)), thousands);
   print('100 B  listener -> caller', await median(channel, () => toCaller(channel, small)), thousands);
-  print('100 B  there and back', await median(channel, () => roundTrips(channel, small)), microseconds);
+  print('100 B  round trip', await median(channel, () => roundTrips(channel, small)), microseconds);
   print('64 KiB over a plain socket', await median(channel, () => overPlainSocket(plainPort, large)), gigabytes);
   channel.close();
 }

@@ -103,7 +103,7 @@ export class GroupCheck {
     return [
       `${byKilled} records handled by members that were killed; ${this.#movedBesides} partitions moved while a broker was gone`,
       `${this.count} records handled, ${this.#repeated} twice; partitions of killed members moved within ${seconds(killed)}, ` +
-        `of closed ones ${seconds(closed)}, and others paused for ${seconds(untouched)}, ${seconds(beside)} beside a broker that died`,
+        `of closed ones ${seconds(closed)}, and others paused for ${seconds(untouched)}, ${seconds(beside)} during a broker failure`,
     ];
   }
 
@@ -133,7 +133,7 @@ export class GroupCheck {
     const boundMs = movesMsMax + (ended.how === 'killed' ? sessionMs : 0);
     if (tookMs > boundMs)
       this.problems.push(
-        `partition ${partition} stood still for ${tookMs.toFixed(0)} ms after its member was ${ended.how}, beside ${gapMs.toFixed(0)} ms ` +
+        `partition ${partition} was stalled for ${tookMs.toFixed(0)} ms after its member was ${ended.how}, beside ${gapMs.toFixed(0)} ms ` +
           `in which its leader or the group's coordinator was gone; ${boundMs} are allowed`,
       );
     return undefined;

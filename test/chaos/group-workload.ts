@@ -48,7 +48,7 @@ export async function runGroupWorkload(options: FaultWorkloadOptions): Promise<r
   const endpoints = quorum.members.map(({ process: each }) => each.addresses.api);
   const client = await connect({ brokers: endpoints, timeoutMs: 30_000 });
   // Brokers register a moment after the quorum has started.
-  await quorum.until('a topic is made on three brokers', () =>
+  await quorum.until('a topic is created on three brokers', () =>
     client
       .admin()
       .topics.create(topic, { partitions, replicationFactor: 3, ifNotExists: true })
@@ -92,7 +92,7 @@ class GroupWorkload {
     const endMs = this.#timeline.nowMs + drainMsMax;
     while (this.#tally.count < written && this.#timeline.nowMs < endMs) await delay(100);
     const missing = written - this.#tally.count;
-    this.#timeline.print(`${this.#joined} members in turn, ${this.#coordinatorKills} coordinators killed`);
+    this.#timeline.print(`${this.#joined} members joined, ${this.#coordinatorKills} coordinators killed`);
     this.#has.print(this.#timeline.describeMachine());
     for (const line of this.#tally.describe()) this.#has.print(line);
     for (const member of members) member.kill(this.#timeline.nowMs);

@@ -65,13 +65,13 @@ async function growAndShrink(quorum: LocalQuorum, print: (line: string) => void)
 
 async function leader(quorum: LocalQuorum): Promise<QuorumMember> {
   const [reply] = await quorum.waitForLeader();
-  if (reply?.leaderId === undefined) throw new Error('a led quorum has a leader');
+  if (reply?.leaderId === undefined) throw new Error('the quorum has a leader');
   return quorum.member(reply.leaderId);
 }
 
 async function follower(quorum: LocalQuorum, except?: QuorumMember): Promise<QuorumMember> {
   const leading = await leader(quorum);
   const found = quorum.members.find((member) => member.process.isUp && member !== leading && member !== except);
-  if (found === undefined) throw new Error('a quorum of several has followers');
+  if (found === undefined) throw new Error('a quorum of several voters has followers');
   return found;
 }

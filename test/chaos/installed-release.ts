@@ -43,7 +43,7 @@ export function installPresentRelease(print: Print): string {
 function installOnce(name: string, print: Print, build: (folder: string) => string): string {
   const target = join(root, 'build/installed', name);
   if (!existsSync(target)) {
-    print(`building the package of ${name.slice(0, 10)}, once`);
+    print(`building the package of ${name.slice(0, 10)} for this and later runs`);
     const folder = `${target}.${process.pid}`;
     mkdirSync(folder, { recursive: true });
     const sources = build(folder);

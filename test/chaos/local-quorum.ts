@@ -208,7 +208,7 @@ export class LocalQuorum {
 
   async clusterId(): Promise<ClusterId> {
     const [first] = await this.waitForLeader();
-    assert(first?.clusterId !== undefined, 'a led quorum is a cluster');
+    assert(first?.clusterId !== undefined, 'a quorum with a leader has a cluster id');
     return first.clusterId;
   }
 

@@ -125,13 +125,13 @@ function requireJava(classes: string | undefined): string {
 
 function churn(): Promise<readonly string[]> {
   const durationMs = 1000 * numberFrom('SECONDS', 120);
-  print(`topics of one name for ${durationMs / 1000} s`);
+  print(`creating and deleting topics with the same name for ${durationMs / 1000} s`);
   endAfter(durationMs + spareMs);
   return runTopicChurn({ durationMs, print });
 }
 
 function rot(): Promise<readonly string[]> {
-  return underFaults('records on disks that lose bits', 60, runDiskCorruption, 10);
+  return underFaults('records on disks with flipped bits', 60, runDiskCorruption, 10);
 }
 
 function quiet(): Promise<readonly string[]> {

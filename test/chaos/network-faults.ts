@@ -36,9 +36,9 @@ const shapes: readonly Shape[] = [
     name: 'is disconnected from one other broker',
     begin: cutCompletely((victim, others) => both(victim, others.slice(-1))),
   },
-  { name: 'has a line with packet loss', begin: (victim, others, random) => dropPackets(both(victim, others), random) },
+  { name: 'has a link with packet loss', begin: (victim, others, random) => dropPackets(both(victim, others), random) },
   {
-    name: 'has a slow line',
+    name: 'has a slow link',
     begin: (victim) => {
       victim.slowDown();
       return () => victim.speedUp();
@@ -66,7 +66,7 @@ async function cutOne(
 ): Promise<number> {
   const shape = shapes[(fault - 1) % shapes.length];
   const victim = quorum.brokers[random.integerBelow(quorum.brokers.length)]?.process.voterId;
-  assert(shape !== undefined && victim !== undefined, 'there are brokers, and ways to cut them off');
+  assert(shape !== undefined && victim !== undefined, 'there are brokers and network faults');
   const others = quorum.members.flatMap(({ process: { voterId } }) => (voterId === victim ? [] : [hostOf(voterId)]));
   const writable = untilWritable();
   const end = shape.begin(hostOf(victim), others, random);

@@ -36,7 +36,7 @@ export class NetworkHost {
 
   /** `number` is a different number for each host, from 1 on. */
   constructor(number: number) {
-    assert(isInNamespace('net'), 'hosts are made in a network of their own');
+    assert(isInNamespace('net'), 'hosts are created in a separate network namespace');
     this.address = `${subnet}.${number}.2`;
     // The process keeps the namespace until its input ends, which happens when this program ends.
     this.#keeper = spawn('unshare', ['--net', 'cat'], { stdio: ['pipe', 'ignore', 'inherit'] });
@@ -85,7 +85,7 @@ export class NetworkHost {
       const { stdout, status } = spawnSync('readlink', [`/proc/${this.#keeper.pid}/ns/net`], { encoding: 'utf8' });
       if (status === 0 && stdout !== own) return;
     }
-    throw new Error('a namespace did not begin');
+    throw new Error('a namespace could not be created');
   }
 }
 

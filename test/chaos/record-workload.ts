@@ -213,7 +213,7 @@ class RecordWorkload {
     const polls = this.#consumers.reduce((sum, consumer) => sum + consumer.polls, 0);
     const read = this.#libraryConsumers.map((each) => `${each.records} with ${each.failures} errors`);
     return [
-      `${records} records acknowledged, ${failures} given up, ${polls} polls; all records read twice and checked`,
+      `${records} records acknowledged, ${failures} with an error, ${polls} polls; all records read twice and checked`,
       `the slowest record was acknowledged after ${this.slowestMs.toFixed(0)} ms`,
       `consumers of the library read continuously: ${read.join(', ')}`,
       this.#others?.describe() ?? '',

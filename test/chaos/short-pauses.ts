@@ -66,7 +66,7 @@ async function runOn(
   print(
     `${writes.answeredCount} writes, ${perSecond.toFixed(0)} a second; the slowest took ${writes.longestMs.toFixed(0)} ms`,
   );
-  print(`${pauses} pauses of ${pauseMs} ms, ${longerPauses} of which the machine made longer than ${pauseMsMax} ms`);
+  print(`${pauses} pauses of ${pauseMs} ms; ${longerPauses} of them lasted longer than ${pauseMsMax} ms`);
   for (const line of describeFinalCheck(audit)) print(line);
   print(timeline.describeMachine());
   return problems;

@@ -20,7 +20,7 @@ export class Timeline {
   describeMachine(): string {
     const lateMs = (nanoseconds: number): string => Math.max(0, nanoseconds / 1e6 - lateResolutionMs).toFixed(0);
     const { max } = this.#delays;
-    return `timers of this program were up to ${lateMs(max)} ms late, 1 in 100 by ${lateMs(this.#delays.percentile(99))} ms or more`;
+    return `timers of this program were up to ${lateMs(max)} ms late (p99: ${lateMs(this.#delays.percentile(99))} ms)`;
   }
 
   get nowMs(): number {

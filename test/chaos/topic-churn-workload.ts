@@ -39,7 +39,7 @@ async function churnOn(
   const { topics } = admin.admin();
   const makeTopic = (): Promise<true> =>
     topics.create('stays', { partitions: 2, replicationFactor: 3, ifNotExists: true }).then(() => true);
-  await quorum.until('a topic finds three brokers', () => makeTopic().catch(() => undefined));
+  await quorum.until('a topic is created on three brokers', () => makeTopic().catch(() => undefined));
   const before = quorum.members.map(leftOf);
   const used = quorum.members.map(usageOf);
   const problems: string[] = [];

@@ -16,7 +16,7 @@ test('a gate part passes or fails with its command, and is reported with the req
   expect(good).toMatchObject({ isGood: true, command: 'make help' });
   expect(good.resultLine).toContain('make gate');
   const bad = await runPart({ ...part, make: ['there-is-no-such-target'] }, join(folder, 'bad'));
-  expect(bad).toMatchObject({ isGood: false, resultLine: 'it did not say' });
+  expect(bad).toMatchObject({ isGood: false, resultLine: 'no result line' });
 });
 
 test('a killed gate leaves no process behind', async () => {

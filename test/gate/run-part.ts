@@ -49,7 +49,7 @@ export async function runPart(
   hangUp();
   output.close();
   const lines = stripVTControlCharacters(readFileSync(log, 'utf8')).split('\n');
-  const resultLine = lines.findLast((line) => resultPattern.test(line))?.trim() ?? 'it did not say';
+  const resultLine = lines.findLast((line) => resultPattern.test(line))?.trim() ?? 'no result line';
   const seconds = (performance.now() - startedMs) / 1000;
   const command = ['make', ...make].join(' ');
   return { name, tested, command, isGood: code === 0, resultLine, seconds, log };

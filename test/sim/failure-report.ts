@@ -30,7 +30,7 @@ export async function describeFailedSeed(scenario: Scenario, seed: number, limit
   const left = lines.length - linesMax;
   return [
     '',
-    `seed ${seed} in short, after ${shrunk.runs} runs of it: ${summaryOf(shrunk)}`,
+    `seed ${seed} shrunk in ${shrunk.runs} runs: ${summaryOf(shrunk)}`,
     ...(left > 0 ? [`  … ${left} lines before`] : []),
     ...lines.slice(-linesMax),
     ...more.map(([same, count]) => `  … ${count - sameMax} more of:${same.replaceAll(/ +/g, ' ')}`),

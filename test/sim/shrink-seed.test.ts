@@ -27,7 +27,7 @@ test('a planted bug is reported with the machines, faults and operations that it
   expect(again.hash).toBe(least.hash);
   const description = await describeFailedSeed(scenario, seed, limits);
   expect(description.split('\n').length).toBeLessThan(40);
-  expect(description).toMatch(/seed 1 in short, .* of \d+ faults/);
+  expect(description).toMatch(/seed 1 shrunk in .* of \d+ faults/);
   expect(description).toContain(`PROBLEM: ${whole.problem?.what}`);
 });
 

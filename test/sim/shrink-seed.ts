@@ -33,7 +33,7 @@ const halvings = 6;
 const piecesOfRounds = [32, 128, Infinity, Infinity];
 
 export async function shrinkSeed(scenario: Scenario, whole: SeedReport, limits: ShrinkLimits): Promise<ShrunkSeed> {
-  assert(whole.problem !== undefined, 'only a seed that fails is made smaller', { seed: whole.seed });
+  assert(whole.problem !== undefined, 'only a failing seed is shrunk', { seed: whole.seed });
   const shrinking = new Shrinking(scenario, whole, limits);
   await shrinking.run();
   return { cuts: shrinking.cuts, whole, least: shrinking.least, runs: shrinking.runs };

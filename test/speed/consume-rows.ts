@@ -14,7 +14,7 @@ const consumers = (count: number): string => `${count} consumer${count === 1 ? '
 /** The consumers share the cores with the producer of their records. */
 function tail(count: number): Measurement {
   return {
-    what: `consume, as it is written, 100 B, ${consumers(count)}`,
+    what: `consume, new records, 100 B, ${consumers(count)}`,
     nodes: 1,
     async run(stage) {
       const { cluster, loadProcesses, times } = stage;
@@ -34,7 +34,7 @@ function tail(count: number): Measurement {
 
 function catchUp(count: number, oneByOne: boolean): Measurement {
   return {
-    what: `consume, what is stored, 100 B, ${consumers(count)}, ${oneByOne ? 'for await' : 'batches'}`,
+    what: `consume, stored records, 100 B, ${consumers(count)}, ${oneByOne ? 'for await' : 'batches'}`,
     nodes: 1,
     run: (stage) => readStored(stage, count, oneByOne),
   };

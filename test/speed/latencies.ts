@@ -14,7 +14,7 @@ export class Latencies {
   #total = 0;
 
   add(tookMs: number, count = 1): void {
-    if (tookMs < 0) throw new Error(`nothing takes ${tookMs} ms: two clocks differ`);
+    if (tookMs < 0) throw new Error(`the latency ${tookMs} ms is negative, because two clocks differ`);
     const bucket = Math.max(0, Math.ceil(Math.log(tookMs / shortestMs) / growth));
     this.#counts.set(bucket, (this.#counts.get(bucket) ?? 0) + count);
     this.#total += count;

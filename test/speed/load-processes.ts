@@ -97,7 +97,7 @@ class LoadProcess {
   begin(job: LoadJob): Promise<LoadReport> {
     this.#runs = new Promise((resolve) => (this.#onRuns = resolve));
     return new Promise((resolve, reject) => {
-      const onExit = (): void => reject(new Error('a process that makes load has ended'));
+      const onExit = (): void => reject(new Error('a load process has ended'));
       this.#child.once('exit', onExit);
       this.#onMessage = (message) => {
         if (message.type === 'runs') this.#onRuns();
@@ -113,7 +113,7 @@ class LoadProcess {
   async untilItRuns(): Promise<void> {
     const late = new AbortController();
     const tooLate = delay(readyMsMax, undefined, { signal: late.signal }).then(() => {
-      throw new Error(`a load did not get going within ${readyMsMax} ms`);
+      throw new Error(`a load did not start within ${readyMsMax} ms`);
     });
     try {
       await Promise.race([this.#runs, tooLate]);

@@ -61,7 +61,7 @@ async function firstRecordMs(): Promise<number> {
 
 /** Memory of a new broker that has received no requests. */
 const idleMemory: Measurement = {
-  what: 'memory of a broker with 100 partitions and nothing to do',
+  what: 'memory of a broker with 100 idle partitions',
   nodes: 1,
   run: ({ cluster }) =>
     cluster.withTopic({ replicas: 1, partitions: 100 }, async () => {
@@ -77,7 +77,7 @@ const failover: Measurement = {
   async run(stage) {
     const missedMs: number[] = [];
     for (let run = 0; run < failovers; run += 1) missedMs.push(await missedForMs(stage));
-    return [{ figure: figureOf('ms', missedMs), limit: { name: 'session of a broker', value: 1500 } }];
+    return [{ figure: figureOf('ms', missedMs), limit: { name: 'broker session timeout', value: 1500 } }];
   },
 };
 
@@ -95,7 +95,7 @@ async function missedForMs({ cluster }: MeasurementContext): Promise<number> {
     await producer.send(topic, { value: 'after' });
     const missedMs = performance.now() - killedMs;
     killed.process.start();
-    await quorum.until('all are in sync again', async () =>
+    await quorum.until('all replicas are in sync again', async () =>
       (await partition())?.inSync.length === 3 ? true : undefined,
     );
     await producer.close();

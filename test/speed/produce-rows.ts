@@ -101,7 +101,7 @@ const keptBytes = 20e9;
 
 /** Runs the same load twice in a log that keeps much data. Only the number of stored records differs. */
 const muchStored: Measurement = {
-  what: 'produce, RF 1, flushed on all, 100 B, 1 producer, much kept',
+  what: 'produce, RF 1, flushed on all, 100 B, 1 producer, large log',
   nodes: 1,
   run(stage) {
     const { replicas, partitions, configs } = topicOf(plain);
@@ -112,8 +112,8 @@ const muchStored: Measurement = {
       const writtenBytes = (first.figure.median * plain.recordBytes * stage.times.lastsMs) / 1000;
       const second = await load(stage, plain, topic, jobsOn);
       return [
-        { ...first, of: 'from the first record on' },
-        { ...second, of: `the same again, behind ${Math.floor(Math.min(writtenBytes, keptBytes) / 1e9)} GB` },
+        { ...first, of: 'empty log' },
+        { ...second, of: `log of ${Math.floor(Math.min(writtenBytes, keptBytes) / 1e9)} GB` },
       ];
     });
   },

@@ -37,7 +37,7 @@ function cellsOf(row: NamedRow): readonly string[] {
   const isTooLate = figure.unit === 'records/s' && (p99 ?? 0) > ackMsMax;
   return [
     row.what,
-    isTooLate ? 'does not count' : written(figure, figure.median),
+    isTooLate ? 'invalid' : written(figure, figure.median),
     isTooLate ? 'p99 too long' : figure.unit,
     `${written(figure, figure.low)} - ${written(figure, figure.high)}`,
     p99 === undefined ? '' : `${short(latencies?.at(0.5) ?? NaN)} / ${short(p99)}`,

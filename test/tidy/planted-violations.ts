@@ -210,7 +210,7 @@ export const plantedViolations: readonly PlantedViolation[] = [
   plant('a worker', 'src/wire/a.ts', 'const a = new Worker(b);', 'src/wire/a.ts:2 ambient: Worker'),
   plant('the console', 'src/broker/a.ts', 'console.log(1);', 'src/broker/a.ts:2 ambient: console.log'),
   plant(
-    'a global by the back door',
+    'indirect access to a global',
     'src/base/a.ts',
     'globalThis.setTimeout(a);',
     'src/base/a.ts:2 ambient: globalThis.setTimeout',

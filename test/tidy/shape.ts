@@ -41,7 +41,7 @@ export const shapeRules: readonly Rule[] = [
           .filter(({ exportedAgain }) => exportedAgain)
           .map(({ line, specifier }) => ({ line, what: `exports from ${specifier}` })),
   ),
-  perFile('header', 'starts by saying what it is', (file) => (needsHeader(file) ? findMissingHeader(file) : [])),
+  perFile('header', 'starts with a header comment', (file) => (needsHeader(file) ? findMissingHeader(file) : [])),
 ];
 
 function needsHeader(file: SourceFile): boolean {

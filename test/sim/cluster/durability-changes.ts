@@ -55,7 +55,7 @@ export class DurabilityChanges {
     if (this.#leaderlessSinceMs === undefined || nowMs - this.#leaderlessSinceMs < leaderlessMsMax) return;
     this.#leaderlessSinceMs = nowMs;
     this.#request({ type: 'elect-leaders', election: 'unclean', topic: topicRef, partitions: [], validateOnly: false });
-    reached.count('cluster: leader elected by hand');
+    reached.count('cluster: leader elected manually');
   }
 
   /**

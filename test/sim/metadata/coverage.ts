@@ -7,7 +7,7 @@ import type { SimulatedWorld } from '../../../src/simulation/world.ts';
 export const metadataCoverageCounters = [
   'metadata: void batch',
   'metadata: batch of several commands',
-  'metadata: name came back',
+  'metadata: topic name reused',
   'metadata: topic deleted',
   'metadata: partitions added',
   'metadata: leader moved',
@@ -17,7 +17,7 @@ export const metadataCoverageCounters = [
   'metadata: broker fenced',
   'metadata: broker active',
   'metadata: broker shutting down',
-  'metadata: broker began another life',
+  'metadata: broker registered again',
   'metadata: Kafka endpoint stored later',
 ] as const;
 
@@ -43,7 +43,7 @@ export class MetadataCoverage {
     const { before, after } = delta;
     for (const topicId of delta.topicsCreated) {
       const { name } = after.topics.get(topicId) ?? { name: '' };
-      if (this.#names.has(name)) this.#countEvent('metadata: name came back');
+      if (this.#names.has(name)) this.#countEvent('metadata: topic name reused');
       this.#names.add(name);
     }
     if (delta.topicsDeleted.size > 0) this.#countEvent('metadata: topic deleted');
@@ -64,7 +64,7 @@ export class MetadataCoverage {
 
   #onBroker(was: Broker | undefined, is: Broker | undefined): void {
     if (is === undefined) return;
-    if (was !== undefined && was.brokerEpoch < is.brokerEpoch) this.#countEvent('metadata: broker began another life');
+    if (was !== undefined && was.brokerEpoch < is.brokerEpoch) this.#countEvent('metadata: broker registered again');
     // The broker registered before the finalisation of the feature level.
     if (was?.state === 'active' && was.endpoints.kafka !== is.endpoints.kafka)
       this.#countEvent('metadata: Kafka endpoint stored later');

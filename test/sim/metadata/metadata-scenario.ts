@@ -37,7 +37,7 @@ export const metadataScenario: Scenario = {
     sentenceCounter('unfenced a broker'),
     'metadata: request done',
     'metadata: request refused',
-    'metadata: request asked again',
+    'metadata: request retried',
     'metadata: outcome unknown',
     'metadata: not served',
     'metadata: read confirmed',
@@ -255,7 +255,7 @@ class MetadataRun implements ScenarioRun {
     });
     const endpoint = this.#pickEndpoint();
     if (lost.length === 0 || endpoint === undefined) return;
-    this.#simulation.world.reached.count('metadata: request asked again');
+    this.#simulation.world.reached.count('metadata: request retried');
     this.#askAt(endpoint, this.#random.pick(lost));
   }
 

@@ -7,23 +7,23 @@ import type { OpenReport } from '../../../src/storage/log/settings.ts';
 import type { LastEnd } from './expected-log.ts';
 
 export const logCoverageCounters = [
-  'log: opened, never lived',
+  'log: opened, new',
   'log: opened, closed',
   'log: opened, failed',
   'log: opened, crashed',
   'log: opened, lost power',
-  'log: start cut short',
-  'log: start looked at nothing',
-  'log: start lost what was not durable',
-  'log: start kept what was not durable',
-  'log: start dropped an end',
-  'log: start made an index anew',
-  'log: start made a copy of the checkpoint anew',
-  'log: start made a checkpoint anew',
+  'log: start interrupted',
+  'log: start scanned nothing',
+  'log: start lost unflushed batches',
+  'log: start kept unflushed batches',
+  'log: start truncated the tail',
+  'log: start rebuilt an index',
+  'log: start rebuilt the checkpoint copy',
+  'log: start rebuilt the checkpoint',
   'log: start finished a truncation',
-  'log: start met a truncation that was not begun',
-  'log: start met damage',
-  'log: start met an end that was spoiled',
+  'log: start found a truncation that had not begun',
+  'log: start found damage',
+  'log: start found a damaged tail',
   'log: appended',
   'log: left a gap',
   'log: opened an epoch',
@@ -34,24 +34,24 @@ export const logCoverageCounters = [
   'log: truncated across segments',
   'log: truncated while it was read',
   'log: truncated below its start',
-  'log: let go by retention',
+  'log: segments deleted by retention',
   'log: local start moved',
   'log: partition start moved',
   'log: settings changed',
-  'log: made room',
+  'log: freed disk space',
   'log: closed',
   'log: removed',
   'log: start found it removed',
   'log: producers kept',
   'log: producers found',
-  'log: began anew further on',
-  'log: start finished to begin anew',
+  'log: reset to a higher offset',
+  'log: start finished a reset',
   'log: read',
   'log: read to its budget',
   'log: read nothing',
   'log: read out of range',
   'log: read while it had failed',
-  'log: read met damage',
+  'log: read found damage',
   'log: looked up a time',
   'log: found a time',
   'log: failed on a write',
@@ -66,12 +66,12 @@ export type LogCoverageCounter = (typeof logCoverageCounters)[number];
 
 export function countersOfStart(report: OpenReport, lastEnd: LastEnd): readonly LogCoverageCounter[] {
   const seen: LogCoverageCounter[] = [`log: opened, ${lastEnd}`];
-  if (report.scannedBytes === 0 && lastEnd === 'closed') seen.push('log: start looked at nothing');
-  if (report.dropped !== undefined) seen.push('log: start dropped an end');
-  if (report.rebuilt.includes('index')) seen.push('log: start made an index anew');
-  if (report.rebuilt.includes('checkpoint-copy')) seen.push('log: start made a copy of the checkpoint anew');
-  if (report.rebuilt.includes('checkpoint')) seen.push('log: start made a checkpoint anew');
-  if (report.damaged.length > 0) seen.push('log: start met damage');
+  if (report.scannedBytes === 0 && lastEnd === 'closed') seen.push('log: start scanned nothing');
+  if (report.dropped !== undefined) seen.push('log: start truncated the tail');
+  if (report.rebuilt.includes('index')) seen.push('log: start rebuilt an index');
+  if (report.rebuilt.includes('checkpoint-copy')) seen.push('log: start rebuilt the checkpoint copy');
+  if (report.rebuilt.includes('checkpoint')) seen.push('log: start rebuilt the checkpoint');
+  if (report.damaged.length > 0) seen.push('log: start found damage');
   return seen;
 }
 

@@ -13,7 +13,7 @@ import type { ProducerSnapshot } from '../../../src/storage/log/producer-snapsho
 import type { StoredBatch } from '../../../src/storage/segment/batch.ts';
 
 /** The end of the log before this start, according to the state of its disk. */
-export type LastEnd = 'never lived' | 'closed' | 'failed' | 'crashed' | 'lost power';
+export type LastEnd = 'new' | 'closed' | 'failed' | 'crashed' | 'lost power';
 
 export class ExpectedLog {
   /** Batches in the log or in progress. The last batches may be lost when the process stops. */
@@ -33,7 +33,7 @@ export class ExpectedLog {
   /** During the removal, the stored producer state may exist unchanged or be missing. */
   isBeingRemoved = false;
   wasOpened = false;
-  lastEnd: LastEnd = 'never lived';
+  lastEnd: LastEnd = 'new';
   isDamaged = false;
   /** Number of starts since the last complete start. An interrupted start may have removed batches without a report. */
   startsBegun = 0;

@@ -153,7 +153,7 @@ export class LogUnderTest {
     const removals = this.#life?.home.on.removals;
     if (removals === undefined) return;
     this.whenHeard(removals.removeOldest(), (hasRemoved) => {
-      if (hasRemoved) this.countEvent('log: made room');
+      if (hasRemoved) this.countEvent('log: freed disk space');
     });
   }
 
@@ -187,7 +187,7 @@ export class LogUnderTest {
       } as const;
       const answer = await log.read(request);
       const next = checkRead({ expected, log, start }, request, answer);
-      if (!answer.ok && answer.problem.type === 'damaged') this.countEvent('log: read met damage');
+      if (!answer.ok && answer.problem.type === 'damaged') this.countEvent('log: read found damage');
       if (next === from) return;
       from = next;
     }
@@ -222,22 +222,22 @@ export class LogUnderTest {
     this.trace(`opened, ${lastEnd}: ${log.localLogStartOffset} to ${log.logEndOffset}, scanned ${report.scannedBytes}`);
     for (const counter of countersOfStart(report, lastEnd)) this.countEvent(counter);
     expected.checkOpened(log);
-    if (expected.batches.length < before) this.countEvent('log: start lost what was not durable');
-    if (lastEnd === 'lost power' && log.logEndOffset > durable) this.countEvent('log: start kept what was not durable');
-    if (expected.isDamaged && report.dropped !== undefined) this.countEvent('log: start met an end that was spoiled');
+    if (expected.batches.length < before) this.countEvent('log: start lost unflushed batches');
+    if (lastEnd === 'lost power' && log.logEndOffset > durable) this.countEvent('log: start kept unflushed batches');
+    if (expected.isDamaged && report.dropped !== undefined) this.countEvent('log: start found a damaged tail');
     if (restartingAt !== undefined && log.localLogStartOffset === restartingAt)
-      this.countEvent('log: start finished to begin anew');
+      this.countEvent('log: start finished a reset');
     if (truncatingTo === undefined) return;
     this.countEvent(
       log.logEndOffset <= cutEnd
         ? 'log: start finished a truncation'
-        : 'log: start met a truncation that was not begun',
+        : 'log: start found a truncation that had not begun',
     );
   }
 
   #onNotOpened({ home }: Life, fault: unknown): void {
     this.checkFault(fault);
-    this.countEvent('log: start cut short');
+    this.countEvent('log: start interrupted');
     this.trace(`not opened: ${findDiskError(fault)?.message ?? String(fault)}`);
     if (this.options.exitsOnFault) home.ports.exit(fault as FaultError);
     else void delay(home.ports.clock, againMs).then(() => this.start(home));

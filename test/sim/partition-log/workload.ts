@@ -122,7 +122,7 @@ export class LogWorkload {
           answer.ok
             ? 'log: read'
             : answer.problem.type === 'damaged'
-              ? 'log: read met damage'
+              ? 'log: read found damage'
               : 'log: read out of range',
         );
         if (!answer.ok) return;
@@ -229,7 +229,7 @@ export class LogWorkload {
           logEnd: log.logEndOffset,
         },
       );
-      this.#subject.countEvent('log: began anew further on');
+      this.#subject.countEvent('log: reset to a higher offset');
     });
   }
 
@@ -315,7 +315,7 @@ export class LogWorkload {
         assert(logStartOffset === larger(wanted, known.partition), 'the log start offset is the requested one', facts);
       if (how === 'retention' && localLogStartOffset > known.local) this.#judgeRetention(rule, localLogStartOffset);
       if (localLogStartOffset > known.local)
-        this.#subject.countEvent(how === 'local' ? 'log: local start moved' : 'log: let go by retention');
+        this.#subject.countEvent(how === 'local' ? 'log: local start moved' : 'log: segments deleted by retention');
       if (logStartOffset > known.partition) this.#subject.countEvent('log: partition start moved');
       expected.localStart = localLogStartOffset;
       expected.partitionStart = logStartOffset;

@@ -42,7 +42,7 @@ export const raftScenario: Scenario = {
     sentenceCounter(
       'this node is not one of the first voters of the cluster, and votes only after AddVoter has added the node',
     ),
-    'raft: command asked again',
+    'raft: command retried',
     'raft: disk wiped',
   ],
   mustReachWithinSeeds: 500,
@@ -228,7 +228,7 @@ class RaftRun implements ScenarioRun {
     });
     const voter = this.#pickVoter();
     if (lost.length === 0 || voter === undefined) return;
-    this.#simulation.world.reached.count('raft: command asked again');
+    this.#simulation.world.reached.count('raft: command retried');
     this.#ask(this.#random.pick(lost), voter);
   }
 

@@ -18,7 +18,7 @@ import { makeBatch, readAll, tinySettings } from './fixture.ts';
 
 type Step =
   | { readonly type: 'append'; readonly batches: readonly NewBatch[] }
-  | { readonly type: 'truncate' | 'move local start' | 'move partition start' | 'begin anew'; readonly by: number }
+  | { readonly type: 'truncate' | 'move local start' | 'move partition start' | 'reset'; readonly by: number }
   | { readonly type: 'retention'; readonly bytesMax: number | undefined; readonly ageMs: number | undefined }
   | { readonly type: 'roll' | 'flush' | 'close' | 'crash' }
   | { readonly type: 'settings'; readonly segmentBytesMax: number; readonly indexEveryBytes: number };
@@ -54,7 +54,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
       by: fc.nat(60),
     }),
   },
-  { weight: 1, arbitrary: fc.record({ type: fc.constant('begin anew' as const), by: fc.nat(9) }) },
+  { weight: 1, arbitrary: fc.record({ type: fc.constant('reset' as const), by: fc.nat(9) }) },
   {
     weight: 2,
     arbitrary: fc.record({
@@ -119,7 +119,7 @@ class Walk {
         await log.advanceLogStart(offset(next.by));
         this.#partitionStart = Math.max(this.#partitionStart, next.by);
         break;
-      case 'begin anew':
+      case 'reset':
         await this.#beginAnew(offset(log.logEndOffset + next.by));
         break;
       case 'retention':
