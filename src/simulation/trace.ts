@@ -37,7 +37,7 @@ export class CoverageCounters {
 }
 
 export function sentenceCounter(sentence: string): string {
-  return `said: ${sentence}`;
+  return `logged: ${sentence}`;
 }
 
 export function splitDrawn(counters: Iterable<readonly [name: string, count: number]>): {

@@ -153,9 +153,9 @@ export class VoterProcess {
 
   /** Returns the number of log lines with this text. With `counts`, only matching lines count. */
   countLogLines(sentence: string, counts: (line: string) => boolean = () => true): number {
-    const said = JSON.stringify(sentence);
+    const quoted = JSON.stringify(sentence);
     const lines = this.#log().split('\n');
-    return lines.filter((line) => line.includes(said) && counts(line)).length;
+    return lines.filter((line) => line.includes(quoted) && counts(line)).length;
   }
 
   lastLogLines(count: number): string {

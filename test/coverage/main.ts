@@ -77,7 +77,7 @@ function countPiece(
     encoding: 'utf8',
     maxBuffer: 2 ** 28,
   });
-  writeFileSync(join(into, 'said.txt'), stdout);
+  writeFileSync(join(into, 'output.txt'), stdout);
   const ran: Positions = new Map();
   for (const file of readdirSync(join(into, 'processes')))
     addWhatRan(readJson(join(into, 'processes', file)) as CountedProcess, ran);
@@ -89,7 +89,7 @@ function countPiece(
   mkdirSync(folder, { recursive: true });
   renameSync(into, join(folder, name));
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(0);
-  console.log(`${name}: ${status === 0 ? 'ok' : `FAILED, see ${join(folder, name, 'said.txt')}`} after ${seconds} s`);
+  console.log(`${name}: ${status === 0 ? 'ok' : `FAILED, see ${join(folder, name, 'output.txt')}`} after ${seconds} s`);
 }
 
 function addAll(ran: Positions, name: string, positions: Iterable<number>): void {

@@ -136,8 +136,8 @@ test('lines read before ctrl-C are written and counted', async () => {
   const node = await bench.serve(bench.folder());
   const child = spawn(process.execPath, [bench.program, '-b', node.api, 'produce', 'lines'], { stdio: 'pipe' });
   const closed = once(child, 'close');
-  let said = '';
-  child.stderr.on('data', (chunk: Buffer) => (said += chunk.toString()));
+  let errorOutput = '';
+  child.stderr.on('data', (chunk: Buffer) => (errorOutput += chunk.toString()));
   child.stdin.write('first\n');
   const read = ['-b', node.api, 'consume', 'lines'];
   await expect.poll(async () => (await bench.run(read)).stdout).toBe('first\n');
@@ -148,7 +148,7 @@ test('lines read before ctrl-C are written and counted', async () => {
   await delay(100);
   node.child.kill('SIGCONT');
   await closed;
-  expect([child.exitCode, said]).toEqual([
+  expect([child.exitCode, errorOutput]).toEqual([
     130,
     'created the topic lines\nodradek: interrupted: 2 records written to lines\n  the command has not read the rest of the input\n',
   ]);

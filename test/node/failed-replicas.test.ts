@@ -9,7 +9,7 @@ import { testBatch } from '../partition/batch-fixture.ts';
 import { LogCluster } from './log-cluster.ts';
 
 const texts = Array.from({ length: 20 }, (_, at) => `record-${at}`);
-const lossLogLine = 'said: records of a partition may be lost because of an unclean leader election';
+const lossLogLine = 'logged: records of a partition may be lost because of an unclean leader election';
 
 async function elect(log: LogCluster) {
   const topic = { by: 'name', name: 'orders', topicId: undefined } as const;

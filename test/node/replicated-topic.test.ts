@@ -9,7 +9,7 @@ import { testBatch } from '../partition/batch-fixture.ts';
 import { LogCluster } from './log-cluster.ts';
 
 const configs = { durability: 'replicated' };
-const loss = 'said: records of a partition may be lost because of an unclean leader election';
+const loss = 'logged: records of a partition may be lost because of an unclean leader election';
 const texts = Array.from({ length: 20 }, (_, at) => `record-${at}`);
 
 /** Writes records that all brokers have received and no broker has flushed. All nodes then fail and start again. */

@@ -98,7 +98,7 @@ test('P12: with unclean elections a replica with missing records leads when no o
   const log = await new LogCluster(24, [[4, 5]], { separateBrokers: 2, configs }).start();
   const { nodes, simulation } = log.cluster;
   const countLogLines = (): number =>
-    simulation.world.reached.get('said: records of a partition may be lost because of an unclean leader election');
+    simulation.world.reached.get('logged: records of a partition may be lost because of an unclean leader election');
   await write(log, [4], 'both');
   nodes[4]?.powerCut();
   await write(log, [4], 'one-alone');

@@ -92,7 +92,7 @@ class Pair {
   }
 
   logCount(sentence: string): number {
-    return this.simulation.world.reached.get(`said: ${sentence}`);
+    return this.simulation.world.reached.get(`logged: ${sentence}`);
   }
 }
 

@@ -165,7 +165,7 @@ describe('changing the voter set', () => {
     await quorum.advance(3000);
     expect(
       quorum.simulation.world.reached.get(
-        'said: the cluster contains this voter with another directory id, so this node does not vote',
+        'logged: the cluster contains this voter with another directory id, so this node does not vote',
       ),
     ).toBe(1);
     expect(wiped.voter?.describe().leaderId).toBeUndefined();

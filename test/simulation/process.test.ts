@@ -74,7 +74,7 @@ test('actions in the turn of a process crash have no effect', async () => {
   });
   await simulation.run({ untilMs });
   expect(simulation.world.problem).toBeUndefined();
-  expect(simulation.world.reached.get('said: a dead process speaks')).toBe(0);
+  expect(simulation.world.reached.get('logged: a dead process speaks')).toBe(0);
 });
 
 test('a stopped process that acts in a later turn fails the run', async () => {
@@ -176,7 +176,7 @@ test('an event log writes constant messages into the trace, with all fields, and
     log.emit('warn', 'something happened', { fault: new FaultError('the disk is gone', {}) });
   });
   await simulation.run({ untilMs: 1 });
-  expect(simulation.world.reached.get('said: something happened')).toBe(2);
+  expect(simulation.world.reached.get('logged: something happened')).toBe(2);
   expect(
     simulation.world.trace
       .lastLines()

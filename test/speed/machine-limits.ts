@@ -114,7 +114,7 @@ async function measureStreams(lastsMs: number): Promise<Pick<MachineLimits, 'str
   const answering = fork(path, { execArgv: process.execArgv });
   try {
     const endpoint = await new Promise<string>((resolve) =>
-      answering.once('message', (said) => resolve(said as string)),
+      answering.once('message', (message) => resolve(message as string)),
     );
     const flowOf = async (bytes: number, count: number): Promise<Flow> => {
       const requests = rawRequests(clientNetwork().channel(endpoint), new Uint8Array(bytes));

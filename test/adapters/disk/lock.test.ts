@@ -26,12 +26,12 @@ afterEach(async () => {
 });
 
 /** Starts another process that tries to lock the folder, and resolves to its output. */
-async function locker(path: string): Promise<{ child: ChildProcess; says: string }> {
+async function locker(path: string): Promise<{ child: ChildProcess; output: string }> {
   const child = spawn(process.execPath, ['--import', 'tsx', program, path], { stdio: ['pipe', 'pipe', 'inherit'] });
   children.push(child);
   const ended = once(child, 'exit').then(() => [Buffer.from('ended')]);
   const [line] = (await Promise.race([once(child.stdout, 'data'), ended])) as [Buffer];
-  return { child, says: line.toString().trim() };
+  return { child, output: line.toString().trim() };
 }
 
 async function end(child: ChildProcess): Promise<void> {
@@ -42,12 +42,12 @@ async function end(child: ChildProcess): Promise<void> {
 
 test('a folder held by another process is locked until that process is killed, without any cleanup', async () => {
   const disk = new NodeDisk(folder);
-  const { child, says } = await locker(folder);
-  expect(says).toBe('held');
+  const { child, output } = await locker(folder);
+  expect(output).toBe('held');
   await expectProblem('locked', disk.lockFolder(''));
   await end(child);
   const giveBack = await disk.lockFolder('');
-  expect((await locker(folder)).says).toBe('locked');
+  expect((await locker(folder)).output).toBe('locked');
   await giveBack();
   expect(await fs.readdir(folder)).toEqual([]);
 });

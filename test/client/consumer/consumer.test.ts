@@ -144,8 +144,8 @@ test('R7: with concurrent callbacks, records of one key are processed in order',
 });
 
 test('R7: an undefined option of run is the same as a missing one', async () => {
-  await writeLines(cluster, 'unsaid', numbered(20));
-  const consumer = client.consumer({ topics: [named('unsaid')], until: 'end' });
+  await writeLines(cluster, 'unspecified', numbered(20));
+  const consumer = client.consumer({ topics: [named('unspecified')], until: 'end' });
   const options = { orderBy: undefined, retries: undefined, retryPauseMs: undefined } as object;
   let running = 0;
   await consumer.run(

@@ -50,8 +50,8 @@ export const clusterScenario: Scenario = {
     'cluster: bits flipped',
     'cluster: repair',
     'cluster: come-back',
-    'said: opened a log again: the disk has free space',
-    'said: opened a log again: the disk can read the log',
+    'logged: opened a log again: the disk has free space',
+    'logged: opened a log again: the disk can read the log',
     'cluster: judged',
     'cluster: durability changed',
     'cluster: disk replaced',
@@ -75,7 +75,7 @@ export const compactedScenario: Scenario = {
     'cluster: cut',
     'cluster: catch-up push',
     'cluster: judged',
-    'said: compacted a log',
+    'logged: compacted a log',
   ],
   build: (simulation, random) => new ClusterRun(simulation, random, { isCompacted: true }),
 };
@@ -96,7 +96,7 @@ export const reassignmentScenario: Scenario = {
     'cluster: broker drained',
     'cluster: disk replaced',
     'cluster: judged',
-    'said: removed a log',
+    'logged: removed a log',
   ],
   build: (simulation, random) => new ClusterRun(simulation, random, { isMoving: true }),
 };

@@ -23,7 +23,7 @@ export class PowerLosses {
   readonly #lacks = new Map<number, Map<BrokerId, Lack>>();
   readonly #brokers: readonly BrokerUnderTest[];
   readonly #cuts = new Map<BrokerId, number>();
-  readonly #said = new Set<number>();
+  readonly #reported = new Set<number>();
 
   constructor(brokers: readonly BrokerUnderTest[]) {
     this.#brokers = brokers;
@@ -60,11 +60,11 @@ export class PowerLosses {
       partition,
       leader,
     });
-    this.#said.add(partition);
+    this.#reported.add(partition);
   }
 
   isLossReported(partition: number): boolean {
-    return this.#said.has(partition);
+    return this.#reported.has(partition);
   }
 
   #lacksIn(partition: number): Map<BrokerId, Lack> {

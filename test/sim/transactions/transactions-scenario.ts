@@ -49,7 +49,7 @@ export const transactionsScenario: Scenario = {
     ...['numbers deleted by compaction', 'records deleted by retention'].map(counterOf),
     ...electedRoles.map((role) => counterOf(`unclean election of a ${role}`)),
     counterOf('request of an earlier transaction'),
-    'said: compacted a log',
+    'logged: compacted a log',
   ],
   mustReachWithinSeeds: 50,
   planLimits: { safetyMsMin: 6_000, safetyMsMax: 12_000 },

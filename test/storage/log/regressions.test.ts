@@ -243,7 +243,7 @@ test('S4: a truncation completed by a start after a failed sync is not undone by
 });
 
 test('S8: an interrupted start without a checkpoint loses no records, and the next start may not report the rebuild', async () => {
-  let unsaid = 0;
+  let unreported = 0;
   for (let cutAt = 0; ; cutAt += 1) {
     const { stage, log } = await opened(6, { seed: cutAt });
     await stage.waitFor(log.truncate(offset(2)).then(() => log.close()));
@@ -254,7 +254,7 @@ test('S8: an interrupted start without a checkpoint loses no records, and the ne
     if (outcome !== 'cut') break;
     const again = await stage.waitFor(openLog(stage));
     if (!again.report.rebuilt.includes('checkpoint')) {
-      unsaid += 1;
+      unreported += 1;
       expected.startsBegun = 1;
       expect(() => expected.checkOpened(again)).toThrow('generations only increase');
     }
@@ -262,5 +262,5 @@ test('S8: an interrupted start without a checkpoint loses no records, and the ne
     expected.checkOpened(again);
     expect(await stage.waitFor(readAll(again)), `power cut after ${cutAt} operations`).toEqual(bytesOf(chain(2)));
   }
-  expect(unsaid).toBeGreaterThan(0);
+  expect(unreported).toBeGreaterThan(0);
 });

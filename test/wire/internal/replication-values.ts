@@ -118,7 +118,7 @@ export function pushOf(batches: readonly AssignedBatch[], changes: Partial<PushM
 
 /** One message of each type, with different numbers of different sizes. */
 export function oneOfEachMessage(): readonly ControlMessage[] {
-  const said = {
+  const common = {
     leaderEpoch: leaderEpoch(300),
     brokerEpoch: brokerEpoch(70_000),
     placedAt: logIndex(60_000),
@@ -129,17 +129,17 @@ export function oneOfEachMessage(): readonly ControlMessage[] {
   return [
     {
       type: 'attach',
-      ...said,
+      ...common,
       directory,
       lastEpoch: leaderEpoch(299),
       logEndOffset: offset(2 ** 40),
       creditBytes: 4096,
     },
-    { type: 'attach', ...said, directory, lastEpoch: undefined, logEndOffset: offset(0), creditBytes: 0 },
-    { type: 'diverged', ...said, epoch: leaderEpoch(12), end: offset(2 ** 33 + 1) },
+    { type: 'attach', ...common, directory, lastEpoch: undefined, logEndOffset: offset(0), creditBytes: 0 },
+    { type: 'diverged', ...common, epoch: leaderEpoch(12), end: offset(2 ** 33 + 1) },
     {
       type: 'reset',
-      ...said,
+      ...common,
       logStartOffset: offset(800),
       producers: {
         producers: [{ producerId: producerId(2 ** 36), producerEpoch: 2, batches: [batch] }],
@@ -149,7 +149,7 @@ export function oneOfEachMessage(): readonly ControlMessage[] {
     },
     {
       type: 'progress',
-      ...said,
+      ...common,
       written: offset(2 ** 53 - 1),
       durable: offset(2 ** 50),
       highWatermark: offset(1_000_000),
