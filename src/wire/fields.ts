@@ -23,8 +23,8 @@ class UnreadableField extends Error {
   override readonly name = 'UnreadableField';
   readonly field: string;
 
-  constructor(field: string, saying: string) {
-    super(`${field} ${saying}`);
+  constructor(field: string, explanation: string) {
+    super(`${field} ${explanation}`);
     this.field = field;
   }
 }

@@ -71,8 +71,8 @@ const plans: readonly Plan[] = [
     by: 'compaction/compaction',
     bug: 'a log that is truncated during a pass loses the remaining records of some keys',
     file: 'src/storage/compaction/compaction.ts',
-    find: 'if (!isThere || !isWhole || generation() !== startGeneration) return false;',
-    replace: 'if (!isThere || !isWhole) return false;',
+    find: 'if (!segmentsExist || !isWhole || generation() !== startGeneration) return false;',
+    replace: 'if (!segmentsExist || !isWhole) return false;',
     breaks: /a log that is truncated during/,
   },
   {
