@@ -94,10 +94,10 @@ async function makeTopic(
     name,
   );
   const leader = await quorum.until(`topic ${name} has leaders`, async () => {
-    const isThere = (await places.createTopic(1, 3)) && (await places.refresh());
+    const isCreated = (await places.createTopic(1, 3)) && (await places.refresh());
     const [partition] = places.partitions;
     await delay(50);
-    return isThere && partition?.inSync === 3 ? partition.endpoint : undefined;
+    return isCreated && partition?.inSync === 3 ? partition.endpoint : undefined;
   });
   const topic = { topicId: places.topicId, channel: (): Channel => network.channel(leader) };
   // A restarted broker first uses the metadata from the time before its stop.

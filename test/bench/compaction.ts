@@ -234,9 +234,9 @@ async function measureLatencies(orders: BenchTopic, news: BenchTopic): Promise<L
 async function makeTopic(quorum: LocalQuorum, api: string, name: string): Promise<BenchTopic> {
   const places = new RecordPartitions([api], name);
   await quorum.until(`topic ${name} has leaders`, async () => {
-    const isThere = (await places.createTopic(1, 1)) && (await places.refresh());
+    const isCreated = (await places.createTopic(1, 1)) && (await places.refresh());
     await delay(50);
-    return (isThere && places.partitions[0]?.endpoint !== undefined) || undefined;
+    return (isCreated && places.partitions[0]?.endpoint !== undefined) || undefined;
   });
   // The broker opens the log during this time, and accepts no records before.
   await delay(openMs);

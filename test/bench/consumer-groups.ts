@@ -189,23 +189,23 @@ async function measureStalled(client: OdradekClient): Promise<void> {
     return (count * 1000) / (performance.now() - startMs);
   };
   await readAll();
-  const [alone, filling, beside]: [number[], number[], number[]] = [[], [], []];
+  const [baseline, filling, withStalled]: [number[], number[], number[]] = [[], [], []];
   for (let round = 0; round < rounds; round += 1) {
-    alone.push(await readAll());
+    baseline.push(await readAll());
     const stalled = client.consumer({ group: `stalled-${round}`, topics: ['read'] });
     // The blocked consumer never finishes its first record, but receives records until its buffer is full.
     await stalled.next();
     filling.push(await readAll());
     await delay(fillMs);
-    beside.push(await readAll());
+    withStalled.push(await readAll());
     await stalled.close();
   }
   const figure = (rates: readonly number[]): string => {
-    const more = (median(rates) / median(alone) - 1) * 100;
+    const more = (median(rates) / median(baseline) - 1) * 100;
     return `${median(rates).toFixed(0)} records/s (${more.toFixed(0)} %)`;
   };
   console.log(
-    `alone ${median(alone).toFixed(0)} records/s; with a stalled consumer ${figure(beside)}, while the buffer of the stalled consumer fills ${figure(filling)}`,
+    `alone ${median(baseline).toFixed(0)} records/s; with a stalled consumer ${figure(withStalled)}, while the buffer of the stalled consumer fills ${figure(filling)}`,
   );
 }
 

@@ -106,10 +106,10 @@ async function makeTopic(name: string, replicas: number): Promise<BenchTopic> {
     name,
   );
   const endpoint = await quorum.until(`topic ${name} has leaders`, async () => {
-    const isThere = (await places.createTopic(1, replicas)) && (await places.refresh());
+    const isCreated = (await places.createTopic(1, replicas)) && (await places.refresh());
     const [partition] = places.partitions;
     await delay(50);
-    return isThere && partition?.inSync === replicas ? partition.endpoint : undefined;
+    return isCreated && partition?.inSync === replicas ? partition.endpoint : undefined;
   });
   const { topicId } = places;
   places.close();

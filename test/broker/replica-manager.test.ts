@@ -34,7 +34,7 @@ import { testCompaction } from './compaction-settings.ts';
 
 const folder = 'broker/partitions';
 
-class HostStage {
+class ReplicaManagerHarness {
   readonly stage: StorageHarness;
   readonly logMessages: string[] = [];
   readonly faults: unknown[] = [];
@@ -163,7 +163,7 @@ class HostStage {
 const nameOf = (topic: number, partition = 0): string => topicIdPartitionText({ topicId: topicOf(topic), partition });
 
 test('a broker serves the partitions assigned to it, and reports others as not on this broker', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   stage.commit(registered(2));
   stage.commit(created(7, 'before'), partitionCreated(7, partitionOn(2)));
   await stage.start();
@@ -181,7 +181,7 @@ test('a broker serves the partitions assigned to it, and reports others as not o
 });
 
 test('partition records survive a clean restart and a power failure of the broker', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await stage.pass(100);
@@ -201,7 +201,7 @@ test('partition records survive a clean restart and a power failure of the broke
 });
 
 test('committed offsets survive two short broker runs, even if one run did not open the log', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await stage.pass(100);
@@ -226,7 +226,7 @@ test('committed offsets survive two short broker runs, even if one run did not o
 test('P15: records written after a power failure are readable, even if all earlier records were deleted', async () => {
   const resource = { scope: 'topic', topicId: topicOf(8) } as const;
   for (let seed = 1; seed <= 6; seed += 1) {
-    const stage = new HostStage(seed);
+    const stage = new ReplicaManagerHarness(seed);
     await stage.start();
     const unflushed = { type: 'config-set', resource, name: 'durability', value: 'replicated' } as const;
     stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)), unflushed);
@@ -244,7 +244,7 @@ test('P15: records written after a power failure are readable, even if all earli
 });
 
 test('a deleted topic is removed from disk, also when the broker was down during the deletion', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(
     created(8, 'here'),
@@ -269,7 +269,7 @@ test('a deleted topic is removed from disk, also when the broker was down during
 });
 
 /** Places the replica of topic 8 again, on the same broker and the same disk. */
-function placeAgain(stage: HostStage): string {
+function placeAgain(stage: ReplicaManagerHarness): string {
   const { replicas, leaderEpoch: led, partitionEpoch: at } = stage.partition(8);
   const placed = replicas.map((replica) => ({ ...replica, placedAt: undefined }));
   stage.commit(partitionChanged(8, [led + 1, at + 1], { leader: brokerId(1), replicas: placed }));
@@ -278,7 +278,7 @@ function placeAgain(stage: HostStage): string {
 
 test('P20: a replica that is placed again starts with an empty log, also after a crash at any point', async () => {
   for (let delayMs = 0; delayMs < 12; delayMs += 1) {
-    const stage = new HostStage(delayMs + 1);
+    const stage = new ReplicaManagerHarness(delayMs + 1);
     await stage.start();
     stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
     await stage.pass(100);
@@ -305,7 +305,7 @@ test('P20: a replica that is placed again starts with an empty log, also after a
 
 test('a replica that is placed again while its broker starts does not exist twice', async () => {
   for (let delayMs = 0; delayMs < 130; delayMs += 5) {
-    const stage = new HostStage();
+    const stage = new ReplicaManagerHarness();
     await stage.start();
     stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
     await stage.pass(100);
@@ -322,7 +322,7 @@ test('a replica that is placed again while its broker starts does not exist twic
 });
 
 test('P20: a log is not deleted by metadata that is older than the log', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   const name = `${nameOf(8)}-1000`;
   await stage.stage.waitFor(stage.stage.ports.disk.makeFolder(`${folder}/${name}`));
   await stage.start();
@@ -334,14 +334,14 @@ test('P20: a log is not deleted by metadata that is older than the log', async (
 });
 
 test('a broker does not choose between two logs of the same replica', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   for (const name of [nameOf(8), `${nameOf(8)}-1`])
     await stage.stage.waitFor(stage.stage.ports.disk.makeFolder(`${folder}/${name}`));
   await expect(stage.start()).rejects.toThrow('two folders contain logs of the same replica');
 });
 
 test('a folder that is not a partition is left unchanged', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.stage.waitFor(stage.stage.ports.disk.makeFolder(`${folder}/notes of the operator`));
   await stage.start();
   await stage.pass(100_000);
@@ -349,7 +349,7 @@ test('a folder that is not a partition is left unchanged', async () => {
 });
 
 test('configs apply without a restart: old records expire, and segments get the configured size', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await stage.pass(100);
@@ -382,7 +382,7 @@ test('configs apply without a restart: old records expire, and segments get the 
 });
 
 test('a failed log stops the broker, with the partition and the reason', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await stage.pass(100);
@@ -394,7 +394,7 @@ test('a failed log stops the broker, with the partition and the reason', async (
 });
 
 test('a broker without space for a new partition lets another replica lead until it has space', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(registered(2), unfenced(2));
   const { disk } = stage.stage;
@@ -411,7 +411,7 @@ test('a broker without space for a new partition lets another replica lead until
 });
 
 test('a disk that does not answer one read costs neither the broker nor the log', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await stage.pass(100);
@@ -435,7 +435,7 @@ test('a disk that does not answer one read costs neither the broker nor the log'
 });
 
 test('a log that its disk cannot open at broker start affects no other log, and recovers with the disk', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   stage.commit(
     created(8, 'here'),
@@ -465,7 +465,7 @@ test('a log that its disk cannot open at broker start affects no other log, and 
 });
 
 test('a log that cannot be opened stops the broker and is not retried forever', async () => {
-  const stage = new HostStage();
+  const stage = new ReplicaManagerHarness();
   await stage.start();
   const { disk } = stage.stage;
   disk.knobs = { ...disk.knobs, fails: { ...disk.knobs.fails, folder: 1 } };

@@ -135,7 +135,7 @@ class ElasticRun {
         isReached: moving.p99Ms <= latencyRatioMax * quiet.p99Ms,
         text: `median p99 latency of producers in ${this.#options.runs} runs: ${latencyText(quiet)} without moves, ${latencyText(joined)} after brokers joined, ${latencyText(moving)} with moves, ${latencyText(balanced)} after the moves to the joined brokers (goal: at most ${latencyRatioMax} times)`,
       },
-      ...this.#durations.map(judgeDuration),
+      ...this.#durations.map(checkDuration),
     ];
   }
 
@@ -218,7 +218,7 @@ function textOf({ name, predictedMs, tookMs }: MoveDuration): string {
 }
 
 /** Before the first moves, the brokers have not measured the rate of a copy yet. */
-function judgeDuration(duration: MoveDuration, number: number): Goal {
+function checkDuration(duration: MoveDuration, number: number): Goal {
   const { predictedMs, tookMs } = duration;
   const isJudged = number > 0 && tookMs >= judgedMsMin;
   const goal = isJudged

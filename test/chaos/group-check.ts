@@ -53,7 +53,7 @@ interface Handled {
  * Cause of a pause: the member of the partition was killed or closed, the member stayed, or the member stayed while a
  * killed broker was unavailable.
  */
-type PauseKind = 'killed' | 'closed' | 'untouched' | 'beside';
+type PauseKind = 'killed' | 'closed' | 'untouched' | 'duringOutage';
 
 /** Time between two commits, plus delays by a new coordinator and by the output of the process. */
 const uncommittedMsMax = 12_000;
@@ -71,8 +71,8 @@ export class GroupCheck {
   readonly #handled = new Map<number, Handled>();
   readonly #latest = new Map<number, Handled>();
   readonly #brokerKillsMs: number[] = [];
-  readonly #longestMs: Record<PauseKind, number> = { killed: 0, closed: 0, untouched: 0, beside: 0 };
-  #movedBesides = 0;
+  readonly #longestMs: Record<PauseKind, number> = { killed: 0, closed: 0, untouched: 0, duringOutage: 0 };
+  #movedDuringOutage = 0;
   #repeated = 0;
 
   constructor(partitionCount: number) {
@@ -88,26 +88,26 @@ export class GroupCheck {
   }
 
   onRecord({ value, partition }: { value: number; partition: number }, now: Handled): void {
-    this.#judgeRepeat(value, now);
+    this.#checkRepeat(value, now);
     this.#handled.set(value, now);
     const before = this.#latest.get(partition);
     this.#latest.set(partition, now);
-    if (before !== undefined) this.#judgePause(partition, before, now);
+    if (before !== undefined) this.#checkPause(partition, before, now);
   }
 
   /** Returns the results. The gate prints only the last line. */
   describe(): readonly string[] {
-    const { killed, closed, untouched, beside } = this.#longestMs;
+    const { killed, closed, untouched, duringOutage } = this.#longestMs;
     const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
     const byKilled = [...this.#handled.values()].filter(({ by }) => by.ended?.how === 'killed').length;
     return [
-      `${byKilled} records handled by members that were killed; ${this.#movedBesides} partitions moved while a broker was gone`,
+      `${byKilled} records handled by members that were killed; ${this.#movedDuringOutage} partitions moved while a broker was gone`,
       `${this.count} records handled, ${this.#repeated} twice; partitions of killed members moved within ${seconds(killed)}, ` +
-        `of closed ones ${seconds(closed)}, and others paused for ${seconds(untouched)}, ${seconds(beside)} during a broker failure`,
+        `of closed ones ${seconds(closed)}, and others paused for ${seconds(untouched)}, ${seconds(duringOutage)} during a broker failure`,
     ];
   }
 
-  #judgeRepeat(value: number, { atMs }: Handled): void {
+  #checkRepeat(value: number, { atMs }: Handled): void {
     const before = this.#handled.get(value);
     if (before === undefined) return;
     this.#repeated += 1;
@@ -121,19 +121,19 @@ export class GroupCheck {
       );
   }
 
-  #judgePause(partition: number, before: Handled, now: Handled): void {
+  #checkPause(partition: number, before: Handled, now: Handled): void {
     const { ended } = before.by;
-    const isBeside = this.#isBrokerGone(before.atMs, now.atMs);
-    if (before.by === now.by) return this.#note(isBeside ? 'beside' : 'untouched', now.atMs - before.atMs);
+    const isDuringOutage = this.#isBrokerGone(before.atMs, now.atMs);
+    if (before.by === now.by) return this.#note(isDuringOutage ? 'duringOutage' : 'untouched', now.atMs - before.atMs);
     if (ended === undefined || ended.atMs > now.atMs) return undefined;
-    if (isBeside) this.#movedBesides += 1;
+    if (isDuringOutage) this.#movedDuringOutage += 1;
     const gapMs = this.#gapMs(partition, ended.atMs, now.atMs);
     const tookMs = now.atMs - ended.atMs - gapMs;
     this.#note(ended.how, tookMs);
     const boundMs = movesMsMax + (ended.how === 'killed' ? sessionMs : 0);
     if (tookMs > boundMs)
       this.problems.push(
-        `partition ${partition} was stalled for ${tookMs.toFixed(0)} ms after its member was ${ended.how}, beside ${gapMs.toFixed(0)} ms ` +
+        `partition ${partition} was stalled for ${tookMs.toFixed(0)} ms after its member was ${ended.how}, not counting ${gapMs.toFixed(0)} ms ` +
           `in which its leader or the group's coordinator was gone; ${boundMs} are allowed`,
       );
     return undefined;

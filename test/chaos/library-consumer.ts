@@ -48,18 +48,18 @@ export class LibraryConsumer {
   async endAt(ends: ReadonlyMap<number, number>, forMs: number): Promise<boolean> {
     const { nowMs } = this.#clients;
     const endMs = nowMs() + forMs;
-    let isThere = false;
-    while (!isThere && nowMs() < endMs) {
+    let isAtEnd = false;
+    while (!isAtEnd && nowMs() < endMs) {
       await delay(lookMs);
       const positions = (await this.#consumer?.positions()) ?? [];
-      isThere = [...ends].every(([partition, end]) =>
+      isAtEnd = [...ends].every(([partition, end]) =>
         positions.some((position) => position.partition === partition && position.offset >= end),
       );
     }
     this.#isOver = true;
     await this.#client?.close();
     await this.#reading;
-    return isThere;
+    return isAtEnd;
   }
 
   async #read(consumer: Consumer<ConsumedRecord<Uint8Array | null, string>>): Promise<void> {

@@ -26,13 +26,13 @@ const lookMs = 2000;
 const moreHandlesMax = 20;
 
 /** Returns the problems that the run found. The result is empty if all checks passed. */
-export function runTopicChurn(options: Pick<FaultWorkloadOptions, 'durationMs' | 'say'>): Promise<readonly string[]> {
+export function runTopicChurn(options: Pick<FaultWorkloadOptions, 'durationMs' | 'print'>): Promise<readonly string[]> {
   return onFreshQuorum(options.print, (quorum) => churnOn(quorum, options), { roles: 'quorum,broker' });
 }
 
 async function churnOn(
   quorum: LocalQuorum,
-  { durationMs, print }: Pick<FaultWorkloadOptions, 'durationMs' | 'say'>,
+  { durationMs, print }: Pick<FaultWorkloadOptions, 'durationMs' | 'print'>,
 ): Promise<readonly string[]> {
   const brokers = quorum.members.map(({ calls }) => calls.addresses.api);
   const admin = await connect({ brokers });

@@ -61,8 +61,8 @@ test('metrics contain the counts of clients, and every metric of the table exist
 });
 
 test('a node reports liveness and readiness, and lists its HTTP pages', async () => {
-  const alone = ['node.roles=broker', 'node.id=4', 'quorum.voters=1@127.0.0.1:1'];
-  const waiting = await bench.serve(bench.folder(), alone);
+  const brokerOnly = ['node.roles=broker', 'node.id=4', 'quorum.voters=1@127.0.0.1:1'];
+  const waiting = await bench.serve(bench.folder(), brokerOnly);
   expect(await waiting.page('/healthz')).toEqual({ status: 200, text: 'ok\n' });
   expect(await waiting.page('/readyz')).toEqual({
     status: 503,

@@ -53,8 +53,8 @@ async function lookAt(
   must(verified.ok === (log !== 'refused'), 'a log that a start refuses cannot be verified');
   if (log === 'refused') return 'refused';
   const read = await readPastDamage(log, 1);
-  const lost = judgeBatches(template, log, read);
-  await judgeTimes(template, log, lost);
+  const lost = checkBatches(template, log, read);
+  await checkTimes(template, log, lost);
   const isDamaged = log.damaged.length > 0;
   for (const range of read.refused)
     must(
@@ -63,15 +63,15 @@ async function lookAt(
     );
   const { dropped, rebuilt } = log.report;
   const isRepaired = rebuilt.length > 0 || textOf(disk.files.get(path) ?? new Uint8Array(0)) !== damagedText;
-  await judgeNextLife(template, log, { disk, lost });
-  if (verified.ok) judgeVerification(verified.value, { isDamaged, isDropped: dropped !== undefined });
+  await checkSecondStart(template, log, { disk, lost });
+  if (verified.ok) checkVerification(verified.value, { isDamaged, isDropped: dropped !== undefined });
   if (isDamaged) return 'reported';
   if (lost.length > 0 || dropped !== undefined) return 'dropped';
   return isRepaired ? 'repaired' : 'carried nothing';
 }
 
 /** `odradek storage verify` must report the damage that a start finds, and no other damage. */
-function judgeVerification(
+function checkVerification(
   { findings }: VerifiedLog,
   { isDamaged, isDropped }: { readonly isDamaged: boolean; readonly isDropped: boolean },
 ): void {
@@ -81,7 +81,7 @@ function judgeVerification(
 }
 
 /** Returns the batches that the log does not return. */
-function judgeBatches(
+function checkBatches(
   { batches, flushed }: DamageTemplate,
   { report, logEndOffset }: PartitionLog,
   { served, refused }: Read,
@@ -103,7 +103,7 @@ function judgeBatches(
   return lost;
 }
 
-async function judgeTimes({ batches }: DamageTemplate, log: PartitionLog, lost: readonly StoredBatch[]): Promise<void> {
+async function checkTimes({ batches }: DamageTemplate, log: PartitionLog, lost: readonly StoredBatch[]): Promise<void> {
   for (const { maxTimestampMs } of batches.filter((_, at) => at % 5 === 0)) {
     const wanted = batches.find((batch) => batch.maxTimestampMs >= maxTimestampMs && !lost.includes(batch));
     const found = await log.findByTime(maxTimestampMs);
@@ -113,7 +113,7 @@ async function judgeTimes({ batches }: DamageTemplate, log: PartitionLog, lost: 
 }
 
 /** Appends the next batch at an unused offset, and opens the log again. */
-async function judgeNextLife(
+async function checkSecondStart(
   { batches, flushed }: DamageTemplate,
   log: PartitionLog,
   { disk, lost }: { readonly disk: MemoryDisk; readonly lost: readonly StoredBatch[] },

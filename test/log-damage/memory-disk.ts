@@ -19,10 +19,10 @@ export class MemoryDisk implements Disk {
   }
 
   async openFile(path: string, mode: 'create' | 'existing' | 'create-or-existing'): Promise<DiskFile> {
-    const isThere = this.#files.has(path);
-    if (mode === 'existing' && !isThere) throw new DiskError('missing', { operation: 'open', path });
-    if (mode === 'create' && isThere) throw new DiskError('exists', { operation: 'open', path });
-    if (!isThere) this.#files.set(path, new Uint8Array(0));
+    const exists = this.#files.has(path);
+    if (mode === 'existing' && !exists) throw new DiskError('missing', { operation: 'open', path });
+    if (mode === 'create' && exists) throw new DiskError('exists', { operation: 'open', path });
+    if (!exists) this.#files.set(path, new Uint8Array(0));
     const read = (): Uint8Array => this.#files.get(path) ?? new Uint8Array(0);
     const replace = (bytes: Uint8Array): void => void this.#files.set(path, bytes);
     const write = async (position: number, ownedParts: readonly Uint8Array[]): Promise<void> =>

@@ -59,10 +59,10 @@ test('a node that listens on all addresses needs an advertised address', () => {
 });
 
 test('a broker without the voter role needs a voter address, and is not a voter itself', () => {
-  const alone = { roles: ['broker'], nodeId: nodeId(3) } as const;
-  expect(problemsOf(alone)).toBe('');
-  expect(problemsOf({ ...alone, voters: [] })).toContain('needs the address of a voter');
-  expect(problemsOf({ ...alone, nodeId: nodeId(2) })).toContain('quorum.voters contains a voter with this id');
+  const brokerOnly = { roles: ['broker'], nodeId: nodeId(3) } as const;
+  expect(problemsOf(brokerOnly)).toBe('');
+  expect(problemsOf({ ...brokerOnly, voters: [] })).toContain('needs the address of a voter');
+  expect(problemsOf({ ...brokerOnly, nodeId: nodeId(2) })).toContain('quorum.voters contains a voter with this id');
   expect(problemsOf({ roles: [] })).toContain('a node needs a role');
 });
 

@@ -464,7 +464,7 @@ export function checkRecovered(cluster: TestCluster, leader: TestReplica): void 
 export function checkNothingLost({ invariants }: TestCluster, { log }: TestReplica): void {
   for (const batch of invariants.history.acknowledged) {
     const held = log.batches.find(({ baseOffset }) => baseOffset === batch.baseOffset);
-    const isThere = held === undefined ? batch.baseOffset < log.localStart : held.ownedBytes === batch.ownedBytes;
-    assert(isThere, 'P1: acknowledged records are in the log', () => ({ baseOffset: batch.baseOffset }));
+    const isInLog = held === undefined ? batch.baseOffset < log.localStart : held.ownedBytes === batch.ownedBytes;
+    assert(isInLog, 'P1: acknowledged records are in the log', () => ({ baseOffset: batch.baseOffset }));
   }
 }

@@ -37,5 +37,5 @@ test('a seed without a failure is reported as such, and without time a seed is r
     ...limits,
     hasTime: () => false,
   });
-  expect(description).toContain('after 0 runs of it');
+  expect(description).toContain('shrunk in 0 runs');
 });

@@ -40,9 +40,9 @@ function matrix(replicas: 1 | 3): readonly Measurement[] {
 
 function produce(plan: ProducePlan, more = ''): Measurement {
   const { producers, recordBytes, replicas, safety } = plan;
-  const who = `${producers} producer${producers === 1 ? '' : 's'}`;
+  const producerCount = `${producers} producer${producers === 1 ? '' : 's'}`;
   return {
-    what: `produce, RF ${replicas}, ${safety}, ${recordBytes} B, ${who}${more}`,
+    what: `produce, RF ${replicas}, ${safety}, ${recordBytes} B, ${producerCount}${more}`,
     nodes: replicas,
     run: (stage) => measure(stage, plan, (on, share) => fullLoads(on, { ...plan, acks: safeties[safety].acks, share })),
   };

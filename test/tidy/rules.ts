@@ -56,6 +56,6 @@ function waiversOf({ path, tokens, code }: Project[number]): Waiver[] {
 }
 
 function excuses({ path, line, rule, reason, isAboveAllCode }: Waiver, finding: Finding): boolean {
-  const isThere = finding.path === path && (isAboveAllCode || finding.line === line + 1);
-  return isThere && finding.rule === rule && reason.split(/\s+/).length >= 3;
+  const isInScope = finding.path === path && (isAboveAllCode || finding.line === line + 1);
+  return isInScope && finding.rule === rule && reason.split(/\s+/).length >= 3;
 }

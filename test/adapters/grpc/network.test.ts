@@ -84,15 +84,15 @@ test('a listener on a public address without TLS is rejected, unless the insecur
   await expect(refused).rejects.toThrow(FaultError);
   await expect(refused).rejects.toThrow(/without TLS/);
 
-  const said: string[] = [];
+  const logLines: string[] = [];
   const eventLog: EventLog = {
-    emit: (level, sentence) => void said.push(`${level}: ${sentence}`),
+    emit: (level, sentence) => void logLines.push(`${level}: ${sentence}`),
     with: () => eventLog,
   };
   const loud = grpcNetwork({ ...conformanceNetworkOptions, eventLog, insecureNetworkAllowed: true });
   await (await loud.listen(beyond)).close(0);
-  expect(said).toHaveLength(1);
-  expect(said[0]).toMatch(/^warn: clients without TLS can connect to a public address/);
+  expect(logLines).toHaveLength(1);
+  expect(logLines[0]).toMatch(/^warn: clients without TLS can connect to a public address/);
 
   const authority = makeTestAuthority();
   const listenerTls = { ...authority.node(1), clientCa: authority.cert };

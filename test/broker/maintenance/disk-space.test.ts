@@ -10,7 +10,7 @@ import { DelayedRemovals } from '../../../src/storage/log/disk.ts';
 const reserveBytes = 100_000;
 const fileBytes = reserveBytes / 4;
 
-class RoomStage {
+class DiskSpaceHarness {
   readonly simulation = new Simulation({ seed: 1 });
   readonly on = { isFull: false, removals: new DelayedRemovals() };
   appendedBytes = 0;
@@ -68,7 +68,7 @@ test('the reserve file is deleted when the disk is almost full, and created agai
 });
 
 test('a broker keeps a reserve file, but not directly after its start', async () => {
-  const stage = new RoomStage(1_000_000);
+  const stage = new DiskSpaceHarness(1_000_000);
   await stage.run(5_000);
   expect(stage.usedBytes).toBe(0);
   await stage.run(10_000);
@@ -84,7 +84,7 @@ test('a broker keeps a reserve file, but not directly after its start', async ()
 });
 
 test('the faster free space shrinks, the more often it is checked', async () => {
-  const stage = new RoomStage(2 * reserveBytes);
+  const stage = new DiskSpaceHarness(2 * reserveBytes);
   await stage.run(100);
   // The writes fill all space above the reserve within one normal check interval.
   for (let step = 1; step <= 10; step += 1) {
@@ -99,7 +99,7 @@ test('the faster free space shrinks, the more often it is checked', async () => 
 
 test('deleted files are removed before a record is rejected, oldest first, and only as many as needed', async () => {
   const roomyBytes = 1e9;
-  const stage = new RoomStage(roomyBytes);
+  const stage = new DiskSpaceHarness(roomyBytes);
   const removed: string[] = [];
   const { clock } = stage.simulation.world;
   const remove = (name: string, roomBytes: number): void =>

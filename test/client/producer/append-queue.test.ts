@@ -41,11 +41,11 @@ class Partition {
 test('senders with very many records take turns, and add as many records as were acknowledged', async () => {
   const partition = new Partition();
   const begun = [0, 0, 0];
-  for (const who of begun.keys()) void partition.sendVeryMany(() => (begun[who] = (begun[who] ?? 0) + 1));
+  for (const caller of begun.keys()) void partition.sendVeryMany(() => (begun[caller] = (begun[caller] ?? 0) + 1));
   await laterTurn();
   const [before, ahead] = [[...begun], partition.ahead];
   for (let answers = 0; answers < 30; answers += 1) await partition.answer();
-  const since = begun.map((count, who) => count - (before[who] ?? 0));
+  const since = begun.map((count, caller) => count - (before[caller] ?? 0));
   expect(Math.min(...since)).toBeGreaterThanOrEqual(10);
   expect(partition.ahead).toBeLessThanOrEqual(ahead + 1);
 });

@@ -17,14 +17,14 @@ test('a producer reports the correct outcome of its batches after any failures, 
     expect(new Set(numbers).size, `C3, ${where}: no batch is written twice`).toBe(numbers.length);
     expect(numbers, `C2, ${where}: order is kept`).toEqual([...numbers].sort((a, b) => a - b));
     for (const [number, outcome] of model.outcomes) {
-      const isThere = numbers.includes(number);
+      const isInLog = numbers.includes(number);
       if (outcome.type === 'written') {
         reached.written += 1;
-        expect(isThere, `C4, ${where}: batch ${number} was acknowledged`).toBe(true);
+        expect(isInLog, `C4, ${where}: batch ${number} was acknowledged`).toBe(true);
       } else if (outcome.mayBeWritten) reached.unknown += 1;
       else {
         reached.unwritten += 1;
-        expect(isThere, `C4, ${where}: batch ${number} was reported as not written`).toBe(false);
+        expect(isInLog, `C4, ${where}: batch ${number} was reported as not written`).toBe(false);
       }
     }
   }

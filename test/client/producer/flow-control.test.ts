@@ -79,10 +79,10 @@ test('concurrent senders are served in turn, and none waits for repeated sends o
   const records = Array.from({ length: 130 }, () => ({ value: 'x'.repeat(100) }));
   const served = Array.from({ length: 160 }, () => 0);
   let left = 8_000;
-  const sendAgainAndAgain = async (_: number, who: number): Promise<void> => {
+  const sendAgainAndAgain = async (_: number, caller: number): Promise<void> => {
     for (; left > 0; left -= 1) {
       await producer.sendMany('orders', records);
-      served[who] = (served[who] ?? 0) + 1;
+      served[caller] = (served[caller] ?? 0) + 1;
     }
   };
   await Promise.all(served.map(sendAgainAndAgain));

@@ -44,7 +44,7 @@ export interface BrokerUnderTestOptions {
   readonly onImage: (image: MetadataImage) => void;
 }
 
-export interface BrokerUnderTestLife {
+export interface BrokerIncarnation {
   readonly start: number;
   readonly ports: ProcessPorts;
   readonly observer: MetadataObserver;
@@ -59,7 +59,7 @@ export class BrokerUnderTest {
   readonly id: BrokerId;
   readonly process: SimulatedProcess;
   readonly #options: BrokerUnderTestOptions;
-  #life: BrokerUnderTestLife | undefined;
+  #life: BrokerIncarnation | undefined;
 
   constructor(options: BrokerUnderTestOptions) {
     this.#options = options;
@@ -73,7 +73,7 @@ export class BrokerUnderTest {
   }
 
   /** The broker of the current process. The broker is undefined while its process is starting or stopped. */
-  get life(): BrokerUnderTestLife | undefined {
+  get life(): BrokerIncarnation | undefined {
     return this.process.state !== 'down' && this.#life?.start === this.process.starts ? this.#life : undefined;
   }
 
@@ -113,7 +113,7 @@ export class BrokerUnderTest {
       onRegistered = resolve;
     });
     const member = this.#makeMember(ports, { clusterId, observer, onFatal, onRegistered, directoryId });
-    const life: BrokerUnderTestLife = { start, ports, observer, host: undefined };
+    const life: BrokerIncarnation = { start, ports, observer, host: undefined };
     const transport = new ReplicaTransport({
       ...ports,
       codec: replicaFrameCodec,

@@ -37,7 +37,7 @@ export interface StubBrokerOptions {
 const heartbeatMs = 250;
 const waitMs = 2000;
 
-interface Life {
+interface StubIncarnation {
   readonly start: number;
   readonly features: readonly FeatureDefinition[];
   readonly observer: MetadataObserver;
@@ -50,7 +50,7 @@ export class StubBroker {
   readonly id: BrokerId;
   readonly process: SimulatedProcess;
   readonly #options: StubBrokerOptions;
-  #life: Life | undefined;
+  #life: StubIncarnation | undefined;
 
   constructor(options: StubBrokerOptions) {
     this.#options = options;
@@ -93,7 +93,7 @@ export class StubBroker {
     if (this.process.state === 'down') this.process.start();
   }
 
-  get #running(): Life | undefined {
+  get #running(): StubIncarnation | undefined {
     return this.process.state !== 'down' && this.#life?.start === this.process.starts ? this.#life : undefined;
   }
 
@@ -121,7 +121,7 @@ export class StubBroker {
       },
     });
     observer.start();
-    const life: Life = { start, features, observer, ports, epoch: undefined, isLeaving: false };
+    const life: StubIncarnation = { start, features, observer, ports, epoch: undefined, isLeaving: false };
     this.#life = life;
     await this.#live(life, cluster);
   }
@@ -130,7 +130,7 @@ export class StubBroker {
    * Registers the broker and sends heartbeats until the process stops. The broker registers again when another
    * registration has replaced its registration.
    */
-  async #live(life: Life, clusterId: ClusterId): Promise<void> {
+  async #live(life: StubIncarnation, clusterId: ClusterId): Promise<void> {
     const incarnation = incarnationId(this.#draw(life));
     while (!life.isLeaving) {
       life.epoch ??= await this.#register(life, clusterId, incarnation);
@@ -144,7 +144,11 @@ export class StubBroker {
    * Returns undefined if a delayed command of an earlier process has replaced the registration. A registration is
    * rejected while the session of the earlier process is valid.
    */
-  async #register(life: Life, clusterId: ClusterId, incarnation: IncarnationId): Promise<BrokerEpoch | undefined> {
+  async #register(
+    life: StubIncarnation,
+    clusterId: ClusterId,
+    incarnation: IncarnationId,
+  ): Promise<BrokerEpoch | undefined> {
     const { number, rack } = this.#options;
     const { observer } = life;
     const command = {
@@ -164,7 +168,7 @@ export class StubBroker {
   }
 
   /** Returns false if the registration is no longer valid. */
-  async #beat({ observer }: Life, brokerEpoch: BrokerEpoch, isLeaving: boolean): Promise<boolean> {
+  async #beat({ observer }: StubIncarnation, brokerEpoch: BrokerEpoch, isLeaving: boolean): Promise<boolean> {
     const { revision } = observer.image;
     const { kafkaEndpoint } = this;
     const heartbeat = { brokerId: this.id, brokerEpoch, revision, isLeaving, kafkaEndpoint };
@@ -172,7 +176,7 @@ export class StubBroker {
     return heard === undefined || heard.state !== undefined;
   }
 
-  #draw({ ports }: Life): string {
+  #draw({ ports }: StubIncarnation): string {
     return uniqueIdFromBytes(ports.random.bytes(16));
   }
 }

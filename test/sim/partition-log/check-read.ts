@@ -35,7 +35,7 @@ export function checkRead(
   const { from, bytesMax, below = Infinity, check } = request;
   const owed = owedFrom(expected, start, { from, below });
   const facts = () => ({ from, bytesMax, below, check, owed: owed?.baseOffset, readable: start.readable });
-  if (!answer.ok) return judgeRefusal({ expected, log }, from, { owed, problem: answer.problem });
+  if (!answer.ok) return checkRefusal({ expected, log }, from, { owed, problem: answer.problem });
   const { ownedBytes, nextOffset } = answer.value;
   const first = expected.batches.findIndex((batch) => batch.nextOffset > from);
   let bytesLeft = ownedBytes;
@@ -68,7 +68,7 @@ function isNoticed(borrowedBytes: Uint8Array): boolean {
   return !framed.ok || !framed.value.checksumMatches();
 }
 
-function judgeRefusal(
+function checkRefusal(
   { expected, log }: { expected: ExpectedLog; log: PartitionLog },
   from: Offset,
   { owed, problem }: { owed: StoredBatch | undefined; problem: ReadProblem },

@@ -142,8 +142,8 @@ export class ExpectedLog {
     const wasReset = this.restartingAt !== this.localStart && this.restartingAt === log.localLogStartOffset;
     if (wasReset) this.restarted(log.localLogStartOffset);
     this.restartingAt = undefined;
-    this.#judgeStarts(log);
-    this.#judgeEnd(log);
+    this.#checkStarts(log);
+    this.#checkEnd(log);
     assert(
       log.position.written === logEndOffset && log.position.durable === logEndOffset,
       'all batches are durable when the log is open',
@@ -175,7 +175,7 @@ export class ExpectedLog {
     if ((this.producersKeptAt ?? 0) > end) this.producersKeptAt = undefined;
   }
 
-  #judgeStarts(log: PartitionLog): void {
+  #checkStarts(log: PartitionLog): void {
     const { report, localLogStartOffset, logStartOffset } = log;
     const most = this.startsAtMost ?? { local: this.localStart, partition: this.partitionStart };
     const facts = () => ({
@@ -198,7 +198,7 @@ export class ExpectedLog {
     this.partitionStart = logStartOffset;
   }
 
-  #judgeEnd({ report, logEndOffset, localLogStartOffset, latestEpoch }: PartitionLog): void {
+  #checkEnd({ report, logEndOffset, localLogStartOffset, latestEpoch }: PartitionLog): void {
     const promised = Math.min(this.position.written, this.truncatedEnd);
     const lost = this.batches.filter(({ nextOffset }) => nextOffset > logEndOffset);
     for (const { baseOffset, nextOffset } of lost) {

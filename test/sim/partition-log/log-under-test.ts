@@ -36,7 +36,7 @@ export interface LogOptions {
   readonly flip: ((path: string) => readonly FlippedBit[]) | undefined;
 }
 
-interface Life {
+interface LogIncarnation {
   readonly home: LogLocation;
   log: PartitionLog | undefined;
   /** True if the log is open and checked. */
@@ -55,7 +55,7 @@ export class LogUnderTest {
   readonly maker: BatchMaker;
   readonly options: LogOptions;
   readonly #startAt: Offset;
-  #life: Life | undefined;
+  #life: LogIncarnation | undefined;
   #removals = 0;
   /**
    * True if the last failure was a failed flush. After a failed flush, batches may be lost although reads return them.
@@ -87,7 +87,7 @@ export class LogUnderTest {
 
   /** Runs the log until the process ends. A fault throws an error, as in production. */
   async start(home: LogLocation): Promise<void> {
-    const life: Life = { home, log: undefined, isReady: false };
+    const life: LogIncarnation = { home, log: undefined, isReady: false };
     this.#life = life;
     this.expected.startsBegun += 1;
     const { random } = this.options;
@@ -193,7 +193,7 @@ export class LogUnderTest {
     }
   }
 
-  async #readThrough(life: Life, log: PartitionLog): Promise<void> {
+  async #readThrough(life: LogIncarnation, log: PartitionLog): Promise<void> {
     for (let again = 0; ; again += 1) {
       try {
         await this.readAll(log);
@@ -235,7 +235,7 @@ export class LogUnderTest {
     );
   }
 
-  #onNotOpened({ home }: Life, fault: unknown): void {
+  #onNotOpened({ home }: LogIncarnation, fault: unknown): void {
     this.checkFault(fault);
     this.countEvent('log: start interrupted');
     this.trace(`not opened: ${findDiskError(fault)?.message ?? String(fault)}`);
@@ -247,7 +247,7 @@ export class LogUnderTest {
     this.expected.hear(position);
   }
 
-  #onFault(life: Life, fault: FaultError): void {
+  #onFault(life: LogIncarnation, fault: FaultError): void {
     const log = life.log;
     this.checkFault(fault);
     // A failed start also throws an error. A file that cannot be deleted does not end the log.
@@ -265,7 +265,7 @@ export class LogUnderTest {
       void delay(life.home.ports.clock, random.integerBelow(20)).then(() => this.#guard(life, () => this.startAgain()));
   }
 
-  #onClosed(life: Life, log: PartitionLog, hadFailed: boolean): void {
+  #onClosed(life: LogIncarnation, log: PartitionLog, hadFailed: boolean): void {
     if (!hadFailed) {
       const { written, durable } = log.position;
       assert(durable === written, 'all batches are durable when the log is closed', { written, durable });
@@ -274,7 +274,7 @@ export class LogUnderTest {
     this.#onEnded(life, hadFailed ? 'failed' : 'closed');
   }
 
-  #onEnded(life: Life, how: 'closed' | 'failed'): void {
+  #onEnded(life: LogIncarnation, how: 'closed' | 'failed'): void {
     this.expected.lastEnd = how;
     this.trace(how);
     const { home } = life;
@@ -307,11 +307,11 @@ export class LogUnderTest {
     }
   }
 
-  #isNow(life: Life): boolean {
+  #isNow(life: LogIncarnation): boolean {
     return this.#life === life && life.home.isAlive();
   }
 
-  #guard(life: Life, act: () => void): void {
+  #guard(life: LogIncarnation, act: () => void): void {
     if (!this.#isNow(life)) return;
     try {
       act();

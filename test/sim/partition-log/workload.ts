@@ -313,7 +313,7 @@ export class LogWorkload {
       );
       if (how === 'partition')
         assert(logStartOffset === larger(wanted, known.partition), 'the log start offset is the requested one', facts);
-      if (how === 'retention' && localLogStartOffset > known.local) this.#judgeRetention(rule, localLogStartOffset);
+      if (how === 'retention' && localLogStartOffset > known.local) this.#checkRetention(rule, localLogStartOffset);
       if (localLogStartOffset > known.local)
         this.#subject.countEvent(how === 'local' ? 'log: local start moved' : 'log: segments deleted by retention');
       if (logStartOffset > known.partition) this.#subject.countEvent('log: partition start moved');
@@ -326,7 +326,7 @@ export class LogWorkload {
   }
 
   /** Retention by size keeps the configured size, and retention by age keeps all newer records. */
-  #judgeRetention({ bytesMax, keepFromMs }: RetentionRule, localLogStartOffset: Offset): void {
+  #checkRetention({ bytesMax, keepFromMs }: RetentionRule, localLogStartOffset: Offset): void {
     const { expected } = this.#subject;
     const kept = expected.batches.filter(({ baseOffset }) => baseOffset >= localLogStartOffset);
     const bytes = kept.reduce((sum, { ownedBytes }) => sum + ownedBytes.length, 0);

@@ -40,7 +40,7 @@ export interface VoterUnderTestOptions {
   readonly features?: () => readonly FeatureDefinition[];
 }
 
-interface Life {
+interface VoterIncarnation {
   readonly start: number;
   readonly ports: ProcessPorts;
   readonly voter: Voter;
@@ -52,7 +52,7 @@ export class VoterUnderTest {
   readonly id: VoterId;
   readonly process: SimulatedProcess;
   readonly #options: VoterUnderTestOptions;
-  #life: Life | undefined;
+  #life: VoterIncarnation | undefined;
 
   constructor(options: VoterUnderTestOptions) {
     this.#options = options;
@@ -65,7 +65,7 @@ export class VoterUnderTest {
    * The voter of the current process. The voter is undefined while its process is starting or stopped, and after the
    * voter has rejected its store.
    */
-  get life(): Life | undefined {
+  get life(): VoterIncarnation | undefined {
     return this.process.state !== 'down' && this.#life?.start === this.process.starts ? this.#life : undefined;
   }
 
@@ -98,7 +98,7 @@ export class VoterUnderTest {
     });
   }
 
-  async #untilApplied({ voter, ports }: Life, index: number): Promise<void> {
+  async #untilApplied({ voter, ports }: VoterIncarnation, index: number): Promise<void> {
     while (voter.describe().commitIndex < index) await delay(ports.clock, readPollMs);
   }
 

@@ -120,7 +120,7 @@ class Walk {
         this.#partitionStart = Math.max(this.#partitionStart, next.by);
         break;
       case 'reset':
-        await this.#beginAnew(offset(log.logEndOffset + next.by));
+        await this.#reset(offset(log.logEndOffset + next.by));
         break;
       case 'retention':
         await this.#letGo(next);
@@ -180,7 +180,7 @@ class Walk {
     expect(end).toBe(this.#open.logEndOffset);
   }
 
-  async #beginAnew(start: Offset): Promise<void> {
+  async #reset(start: Offset): Promise<void> {
     await this.#open.resetTo(start, Uint8Array.of(1));
     this.#batches = [];
     this.#localStart = start;
