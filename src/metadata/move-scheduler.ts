@@ -321,8 +321,8 @@ class SchedulingRound {
   }
 
   /**
-   * Moves replicas to the broker `underloaded` until it has `wanted` replicas. The function first moves an equal share of each
-   * topic, because the partitions of different topics have different sizes and loads.
+   * Moves replicas to the broker `underloaded` until it has `wanted` replicas. The function first moves an equal
+   * share of each topic, because the partitions of different topics have different sizes and loads.
    */
   #fill(underloaded: BrokerLoad, wanted: number): void {
     for (const additional of [0, 1, Infinity])
@@ -382,8 +382,8 @@ class SchedulingRound {
   }
 
   /**
-   * Returns true if a replica can move from `overloaded` to `underloaded` without reducing the number of racks that the partition
-   * uses.
+   * Returns true if a replica can move from `overloaded` to `underloaded` without reducing the number of racks that
+   * the partition uses.
    */
   #canReplace(partition: PartitionImage, overloaded: BrokerLoad, underloaded: BrokerLoad): boolean {
     const { replicas } = partition;

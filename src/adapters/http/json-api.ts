@@ -157,8 +157,9 @@ export class JsonApi {
 
   #findMethod({ request, method: name }: HttpCall): Result<JsonMethod, HttpProblem> {
     const { headers } = request;
-    const stranger = this.#findOriginProblem(request);
-    if (stranger !== undefined) return refused({ httpStatus: 403, status: statusOf('permission-denied', stranger) });
+    const originProblem = this.#findOriginProblem(request);
+    if (originProblem !== undefined)
+      return refused({ httpStatus: 403, status: statusOf('permission-denied', originProblem) });
     const method = this.#methods.get(name);
     if (method === undefined) {
       const message = `the API has no method ${quoted(name)}${suggestion(shortened(name), this.#methods.keys())}`;

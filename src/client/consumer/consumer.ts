@@ -142,7 +142,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   readonly #assignment: Assignment;
   readonly #fetcher: Fetcher;
   readonly #processors = new Map<RecordProcessor, Promise<void>>();
-  readonly #unfinishedRecords: UnfinishedRecords;
+  readonly #unfinishedOfNext: UnfinishedRecords;
   /**
    * The last records of loops that have ended. The consumer marks these records as finished when the program requests
    * further records.
@@ -157,7 +157,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     this.#client = client;
     this.#assignment = assignment;
     this.#fetcher = fetcher;
-    this.#unfinishedRecords = new UnfinishedRecords(fetcher);
+    this.#unfinishedOfNext = new UnfinishedRecords(fetcher);
   }
 
   /**
@@ -229,7 +229,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    */
   async next(options: NextOptions = {}): Promise<Item | undefined> {
     this.#finishPrevious();
-    return (this.#unfinishedRecords.take() ?? (await this.#nextRecord(this.#unfinishedRecords, options))) as
+    return (this.#unfinishedOfNext.take() ?? (await this.#nextRecord(this.#unfinishedOfNext, options))) as
       | Item
       | undefined;
   }
@@ -369,7 +369,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    * the program requests further records, because the program has then processed all earlier records.
    */
   #finishPrevious(): void {
-    this.#unfinishedRecords.finish();
+    this.#unfinishedOfNext.finish();
     if (this.#unfinished.size === 0) return;
     for (const unfinishedRecords of this.#unfinished) unfinishedRecords.finish();
     this.#unfinished.clear();
