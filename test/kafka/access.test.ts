@@ -34,6 +34,7 @@ import {
   updateAclsResponseCodec,
 } from '../../src/wire/api/security.ts';
 import { createTopicRequestCodec, createTopicResponseCodec } from '../../src/wire/api/topics.ts';
+import { sentenceCounter } from '../../src/simulation/trace.ts';
 import { topicNamed } from '../api/admin-server.ts';
 import { ManualClock, MemoryCall } from '../api/memory-call.ts';
 import { silentLog } from '../conformance/stream-grpc-fixture.ts';
@@ -755,8 +756,25 @@ describe('a topic that the client cannot describe', () => {
     await expectHidden((identity) => callAs(identity, 'TransactionService/GetTransaction', { transactionalId }));
   });
 
+  test('the list of transactions omits hidden transactional ids', async () => {
+    await allow('describe cluster');
+    await initProducer(`${hidden}-writer`);
+    await expectHidden((identity) => callAs(identity, 'TransactionService/ListTransactions', {}));
+  });
+
   test('DescribeLogDirs omits the topic', async () => {
     await allow('describe cluster');
     await expectHidden((identity) => ask(identity, 'DescribeLogDirs', 4, { topics: null }));
   });
+});
+
+test('the audit log contains aborted transactions', async () => {
+  const transactionalId = 'audited';
+  const producerId = await initProducer(transactionalId);
+  await ask(admin, 'AddOffsetsToTxn', 3, { transactionalId, producerId, groupId: 'readers' });
+  const countChanges = (): number =>
+    cluster.simulation.world.reached.get(sentenceCounter('a client changed the cluster'));
+  const before = countChanges();
+  expect((await callAs(admin, 'TransactionService/AbortTransaction', { transactionalId })).status).toBe('ok');
+  expect(countChanges()).toBe(before + 1);
 });

@@ -145,11 +145,12 @@ async function listTransactions(
   const topic = findTopicByName(image.value, transactionsTopic);
   const lists = await callEachCoordinator(options, context, listMethod, { ...request, topic });
   if (!lists.ok) return lists;
-  const transactions = [];
-  for (const list of lists.value) {
-    transactions.push(...list.transactions.map((one) => ({ ...one, name: one.transactionalId })));
-  }
-  transactions.sort((left, right) => (left.name < right.name ? -1 : 1));
+  const transactions = lists.value
+    .flatMap((list) => list.transactions.map((one) => ({ ...one, name: one.transactionalId })))
+    .filter(({ name }) =>
+      isAllowed(context.identity, image.value, { operation: 'describe', resource: 'transactional-id', name }),
+    )
+    .toSorted((left, right) => (left.name < right.name ? -1 : 1));
   const { rows, nextPageToken } = pageOfFixed(transactions, request.page);
   return ok({ transactions: rows, nextPageToken });
 }
