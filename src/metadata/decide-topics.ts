@@ -18,7 +18,7 @@ import {
 import { configValue } from './configs.ts';
 import { changesInSyncMin, checkConfigChanges, checkMetadataLevel, configRecords } from './decide-configs.ts';
 import { hasMetadataLevel, reassignmentLevel, replicaIdentityLevel } from './features.ts';
-import type { MetadataImage, TopicCreated, TopicImage } from './image.ts';
+import type { BrokerImage, MetadataImage, TopicCreated, TopicImage } from './image.ts';
 import { placementBrokers, clearEligible, isActive, placeReplica, recordOf, targetOf } from './leader-election.ts';
 import { checkTopicName, metadataLimits } from './limits.ts';
 import { candidatesOf, placePartitions } from './placement.ts';
@@ -30,6 +30,11 @@ interface NewPartitions {
   readonly replicationFactor: number;
   /** If the list is empty, the controller chooses the brokers of the partitions. */
   readonly assignments: readonly Assignment[];
+  /**
+   * If true, fenced brokers get up to half of the replicas when too few brokers are active. Otherwise, clients could not
+   * create topics on first use during a restart of a broker.
+   */
+  readonly mayUseFenced?: boolean;
 }
 
 function decideReplicas(
@@ -52,13 +57,18 @@ function decideReplicas(
 
 function place(
   image: MetadataImage,
-  { partitionCount, replicationFactor }: NewPartitions,
+  { partitionCount, replicationFactor, mayUseFenced = false }: NewPartitions,
   { integerBelow }: DecideContext,
 ): Result<readonly Assignment[], MetadataRefusal> {
   const candidates = placementBrokers(image);
-  if (candidates.length < replicationFactor)
+  const activeCount = Math.min(candidates.length, replicationFactor);
+  const fencedCount = replicationFactor - activeCount;
+  const fenced = remainingBrokers(image).filter(({ state }) => state !== 'active');
+  if (fencedCount > (mayUseFenced ? Math.min(fenced.length, activeCount) : 0))
     return refused({ type: 'too-few-brokers', wanted: replicationFactor, available: candidates.length });
-  return ok(placePartitions({ candidates, partitionCount, replicationFactor, integerBelow }));
+  const placed = placePartitions({ candidates, partitionCount, replicationFactor: activeCount, integerBelow });
+  const fencedIds = fenced.slice(0, fencedCount).map(({ brokerId }) => brokerId);
+  return ok(placed.map((activeIds) => [...activeIds, ...fencedIds]));
 }
 
 function checkAssignments(
@@ -146,7 +156,9 @@ export function decideCreateTopic(image: MetadataImage, command: CreateTopic, co
   });
   if (!count.ok) return count;
   const replicationFactor = command.replicationFactor ?? assignments[0]?.length ?? defaultReplicationFactor(image);
-  const replicas = decideReplicas(image, { partitionCount: count.value, replicationFactor, assignments }, context);
+  const mayUseFenced = command.replicationFactor === undefined;
+  const wanted = { partitionCount: count.value, replicationFactor, assignments, mayUseFenced };
+  const replicas = decideReplicas(image, wanted, context);
   if (!replicas.ok) return replicas;
   const id = topicId(context.uniqueId());
   const resource = { scope: 'topic', topicId: id } as const;
@@ -276,10 +288,16 @@ function checkPartitionCount(
 
 const cluster = { scope: 'cluster' } as const;
 
+/** Fenced brokers count too. Otherwise, a topic that is created during a restart would have too few replicas forever. */
 export function defaultReplicationFactor(image: MetadataImage): number {
   const value = configValue(image, cluster, 'default.replication.factor');
   if (value !== 'auto') return Number(value);
-  return Math.max(1, Math.min(3, placementBrokers(image).length));
+  return Math.max(1, Math.min(3, remainingBrokers(image).length));
+}
+
+/** Returns the registered brokers that are not draining. */
+function remainingBrokers({ brokers }: MetadataImage): readonly BrokerImage[] {
+  return [...brokers.values()].filter(({ isDraining }) => !isDraining);
 }
 
 function createdAnswer(

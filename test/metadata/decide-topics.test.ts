@@ -49,6 +49,22 @@ describe('a topic is created', () => {
     expect(stage.partition('a', 1)).toMatchObject({ inSync: [2], leader: 2 });
   });
 
+  test('with three replicas by default, also while one of three brokers is fenced', () => {
+    const stage = threeBrokers();
+    stage.fence(3);
+    expect(stage.request(createTopic('a', { partitionCount: 2 }))).toMatchObject({ replicationFactor: 3 });
+    const partitions = [0, 1].map((number) => stage.partition('a', number));
+    expect(partitions.map(({ inSync }) => inSync.toSorted())).toEqual([brokers(1, 2), brokers(1, 2)]);
+    expect(new Set(partitions.map(({ leader }) => leader))).toEqual(new Set([1, 2]));
+  });
+
+  test('only if at least half of its default replicas are on active brokers', () => {
+    const stage = threeBrokers();
+    stage.fence(2);
+    stage.fence(3);
+    expect(stage.request(createTopic('a'))).toMatchObject({ type: 'too-few-brokers', wanted: 3, available: 1 });
+  });
+
   test('M6: with a new topic id when a deleted name is used again', () => {
     const stage = threeBrokers();
     stage.request(createTopic('a', { configs: [{ name: 'retention.ms', value: '5' }] }));

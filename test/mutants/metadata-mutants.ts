@@ -516,4 +516,13 @@ export const metadataMutants: readonly Mutant[] = [
     tests: ['test/node/broker-lifecycle.test.ts'],
     breaks: /a broker that pauses for a second/,
   },
+  {
+    id: 'MD45',
+    bug: 'a topic that is created while a broker is stopped has too few replicas forever',
+    file: 'src/metadata/decide-topics.ts',
+    find: 'Math.min(3, remainingBrokers(image).length)',
+    replace: 'Math.min(3, placementBrokers(image).length)',
+    tests: ['test/metadata/decide-topics.test.ts'],
+    breaks: /also while one of three brokers is fenced/,
+  },
 ];

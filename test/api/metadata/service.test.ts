@@ -301,7 +301,7 @@ describe('WatchMetadata', () => {
         for (const step of actions) {
           if ('make' in step)
             controller.requestOrFail(
-              topicNamed(`t${step.make}`, { partitionCount: step.partitions, ifNotExists: true }),
+              topicNamed(`t${step.make}`, { partitionCount: step.partitions, replicationFactor: 1, ifNotExists: true }),
             );
           else if ('drop' in step) {
             const topic = { by: 'name', name: `t${step.drop}`, topicId: undefined } as const;
