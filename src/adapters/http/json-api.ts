@@ -117,6 +117,7 @@ export class JsonApi {
   readonly arriving = new PeerMemoryBudget(arrivingLimits);
   readonly unread = new UnreadBudget(unreadBytesMax);
   readonly decoding = new ComputationLimiter(new NodeClock({ keepsRunning: false }));
+  readonly converter = new ReplyConverter();
   readonly #methods: ReadonlyMap<string, JsonMethod>;
 
   static async load(options: HttpApi): Promise<JsonApi> {
@@ -216,6 +217,31 @@ export class JsonApi {
   #describe({ name, message, details }: Status): JsonError {
     const code = name === 'cancelled' ? 'canceled' : name.replaceAll('-', '_');
     return { code, message, ...(details && { details: this.descriptors.errorDetails(details) }) };
+  }
+}
+
+/** The conversion of a smaller response is cheap, and a larger response would need too much memory. */
+const keptReplyBytes = { min: 8 * 1024, max: 256 * 1024 };
+const keptRepliesMax = 16;
+
+/**
+ * Converts responses to JSON, and keeps the latest large results. Several pages of the web console often request the
+ * same long list, and the conversion is the most expensive part of such a request.
+ */
+export class ReplyConverter {
+  readonly #kept: { readonly codec: object; readonly message: Buffer; readonly json: Buffer }[] = [];
+
+  toJson({ reply: codec, isUnary }: Pick<JsonMethod, 'reply' | 'isUnary'>, message: Buffer): Result<Buffer, Status> {
+    const isKept = isUnary && message.length >= keptReplyBytes.min && message.length <= keptReplyBytes.max;
+    const known = isKept ? this.#kept.find((each) => each.codec === codec && each.message.equals(message)) : undefined;
+    if (known !== undefined) return ok(known.json);
+    const value = codec.decode(message);
+    if (!value.ok)
+      return refused(statusOf('internal', `the response cannot be converted to JSON: ${value.problem.why}`));
+    const json = jsonBytes(value.value);
+    if (isKept) this.#kept.push({ codec, message, json });
+    if (this.#kept.length > keptRepliesMax) this.#kept.shift();
+    return ok(json);
   }
 }
 
@@ -327,7 +353,7 @@ class JsonStream implements AcceptedStream, Closable {
     const { messageBytesMax } = this.#api.options.limits;
     const message = Buffer.concat(borrowedParts);
     if (message.length > messageBytesMax) return this.close(messageTooLarge(message.length, messageBytesMax));
-    const reply = this.#isBinary ? ok(message) : this.#toJson(message);
+    const reply = this.#isBinary ? ok(message) : this.#api.converter.toJson(this.#method, message);
     if (!reply.ok) return this.close(reply.problem);
     if (this.#method.isUnary) this.#reply = reply.value;
     else this.#write(reply.value);
@@ -395,12 +421,6 @@ class JsonStream implements AcceptedStream, Closable {
       this.#messages.push(message.value);
     }
     this.#inflow.pull();
-  }
-
-  #toJson(message: Buffer): Result<Buffer, Status> {
-    const json = this.#method.reply.decode(message);
-    if (json.ok) return ok(jsonBytes(json.value));
-    return refused(statusOf('internal', `the response cannot be converted to JSON: ${json.problem.why}`));
   }
 
   #encode(text: Buffer): Result<Uint8Array, string> {

@@ -311,3 +311,18 @@ test('a node with certificates requires credentials on loopback addresses too', 
   await client.stream(read, {});
   expect(readerIdentity).toEqual({ type: 'anonymous' });
 });
+
+test('a large response is converted again only if its bytes or its method differ, or after many other responses', () => {
+  const converter = new ReplyConverter();
+  const decode = vi.fn((bytes: Uint8Array) => ok(bytes[0] ?? 0));
+  const newMethod = () => ({ reply: { encode: () => new Uint8Array(0), decode }, isUnary: true });
+  const method = newMethod();
+  const convert = (byte: number, called = method): unknown => converter.toJson(called, Buffer.alloc(10_000, byte));
+  expect([1, 2, 1, 2].map((byte) => convert(byte))).toEqual(['1', '2', '1', '2'].map((text) => ok(Buffer.from(text))));
+  expect(decode).toHaveBeenCalledTimes(2);
+  convert(1, newMethod());
+  expect(decode).toHaveBeenCalledTimes(3);
+  for (let byte = 10; byte < 26; byte += 1) convert(byte);
+  convert(1);
+  expect(decode).toHaveBeenCalledTimes(20);
+});
