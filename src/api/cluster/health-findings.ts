@@ -202,6 +202,8 @@ function findPartitionsWithProblems(image: MetadataImage): PartitionsWithProblem
     underReplicated: [],
     disksReplaced: [],
   };
+  const counts = countAllPartitions(image);
+  if (counts.leaderless === 0 && counts.underReplicated === 0) return found;
   const arePlacedAgain = hasMetadataLevel(image, replicaIdentityLevel);
   for (const topic of image.topics.values()) {
     const { leaderless, underReplicated } = countPartitions(topic);
