@@ -108,7 +108,8 @@ function optionsOf({ names, format, scaleEndMin }: PlotOptions, width: number): 
         label: name,
         stroke: colour(colours[at] ?? '--text'),
         width: 1.5,
-        points: { show: false },
+        // A value without neighbours has no line. uPlot shows the points only while the chart has few values.
+        points: { size: 4, fill: colour(colours[at] ?? '--text') },
       })),
     ],
     scales: { y: { range: (_plot, _low, high) => [0, Math.max(scaleEndMin, high * 1.1)] } },
