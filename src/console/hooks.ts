@@ -69,12 +69,13 @@ interface LoadOptions<Value> {
   /** The data is loaded again when the key changes. */
   readonly key: string;
   /**
-   * Interval between two requests. The interval is longer if the node answers slowly. Absent: the data is loaded once.
+   * Interval between two requests. The interval is longer if the node answers slowly, or if the user is idle. Absent:
+   * the data is loaded once.
    */
   readonly everyMs?: number | ((value: Value) => number);
   /**
    * True if the node delays its response until the data has changed. The pause after a response then does not depend on
-   * the duration of the request.
+   * the duration of the request or on the activity of the user.
    */
   readonly isDelayed?: boolean;
   /**
@@ -88,6 +89,34 @@ const pauseFactor = 5;
 
 /** After an error, the data is loaded again after this time at the latest. */
 const retryMs = 5000;
+
+/** The user is idle after this time without an event of the mouse, the keyboard or the touch screen. */
+const idleAfterMs = 30_000;
+/** While the user is idle, the intervals are `idleFactor` times as long, but do not grow beyond `idleIntervalMsMax`. */
+const idleFactor = 4;
+const idleIntervalMsMax = 120_000;
+/** The first input of an idle user causes this event. */
+const userReturned = 'userreturned';
+let lastInputMs = 0;
+
+function isUserIdle(): boolean {
+  return performance.now() - lastInputMs > idleAfterMs;
+}
+
+/** Must be called once when the console starts. */
+export function listenForInput(): void {
+  const onInput = (): void => {
+    const wasIdle = isUserIdle();
+    lastInputMs = performance.now();
+    if (wasIdle) dispatchEvent(new Event(userReturned));
+  };
+  for (const type of ['pointermove', 'pointerdown', 'wheel', 'keydown', 'focusin'])
+    addEventListener(type, onInput, { passive: true });
+}
+
+function idlePauseMsOf(pauseMs: number): number {
+  return Math.max(pauseMs, Math.min(idleFactor * pauseMs, idleIntervalMsMax));
+}
 
 /**
  * Calls `load`, and calls it again at an interval while the tab is visible. A hidden tab sends no requests. `load` gets
@@ -107,8 +136,15 @@ export function useLoaded<Value>(
     let isLoading = false;
     // True if the data must be loaded again after the running request, because an action may have changed the data.
     let mustRepeat = false;
+    // Time of the next request for a user that is not idle; undefined if no request waits for its time.
+    let dueAtMs: number | undefined;
+    const schedule = (pauseMs: number): void => {
+      clearTimeout(timer);
+      timer = setTimeout(() => void run(true), pauseMs);
+    };
     const run = async (isRepeated = false): Promise<void> => {
       clearTimeout(timer);
+      dueAtMs = undefined;
       mustRepeat = isLoading;
       if (isLoading || document.hidden) return;
       isLoading = true;
@@ -128,18 +164,25 @@ export function useLoaded<Value>(
       }
       if (abort.signal.aborted) return;
       if (mustRepeat) return run();
-      const requestMs = isDelayed ? 0 : performance.now() - startMs;
       if (intervalMs === undefined) return undefined;
-      timer = setTimeout(() => void run(true), Math.max(intervalMs, pauseFactor * requestMs));
+      if (isDelayed) return schedule(intervalMs);
+      const pauseMs = Math.max(intervalMs, pauseFactor * (performance.now() - startMs));
+      dueAtMs = performance.now() + pauseMs;
+      schedule(isUserIdle() ? idlePauseMsOf(pauseMs) : pauseMs);
+    };
+    const onUserReturned = (): void => {
+      if (dueAtMs !== undefined) schedule(dueAtMs - performance.now());
     };
     const onVisible = (): void => void run();
     reload.current = onVisible;
     void run();
     document.addEventListener('visibilitychange', onVisible);
+    addEventListener(userReturned, onUserReturned);
     return () => {
       abort.abort();
       clearTimeout(timer);
       document.removeEventListener('visibilitychange', onVisible);
+      removeEventListener(userReturned, onUserReturned);
     };
   }, [key, reloadOn]);
   const current = state.key === key ? state : { key };

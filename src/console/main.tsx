@@ -7,7 +7,7 @@ import { call } from './api.ts';
 import type { Health } from './api-types.ts';
 import { int } from './connect.ts';
 import { countOf } from './format.ts';
-import { ConsoleContext, useAddress, useLoaded } from './hooks.ts';
+import { ConsoleContext, listenForInput, useAddress, useLoaded } from './hooks.ts';
 import { addressOf, type PageAddress } from './location.ts';
 import { BrokerPage } from './pages/broker.tsx';
 import { BrokersPage } from './pages/brokers.tsx';
@@ -30,14 +30,14 @@ const pages = {
 } as const;
 
 /**
- * On the overview, the request for the health stays open until the metadata changes. Other pages send short requests,
- * because a browser can send only a few HTTP/1.1 requests to a node at the same time.
+ * On the pages that show the state of the brokers, the request for the health stays open until the metadata changes.
+ * Other pages send short requests, because a browser can send only a few HTTP/1.1 requests to a node at the same time.
  */
 const healthOptions = {
-  overview: { everyMs: 250, isDelayed: true },
+  withBrokers: { everyMs: 250, isDelayed: true },
   elsewhere: { everyMs: 5000, isDelayed: false },
 };
-const healthWaitMs = 10_000;
+const healthWaitMs = 15_000;
 const noticeMs = 6000;
 /** The node adds this `meta` element to the page if the console is read-only. */
 const readOnlyReason = document.querySelector<HTMLMetaElement>('meta[name=read-only-reason]')?.content;
@@ -45,7 +45,8 @@ const readOnlyReason = document.querySelector<HTMLMetaElement>('meta[name=read-o
 function App(): JSX.Element {
   const address = useAddress();
   const section = address.path[0] ?? 'overview';
-  const options = section === 'overview' ? healthOptions.overview : healthOptions.elsewhere;
+  const showsBrokers = section === 'overview' || (section === 'brokers' && address.path.length === 1);
+  const options = showsBrokers ? healthOptions.withBrokers : healthOptions.elsewhere;
   const revision = useRef(0);
   const loadHealth = async (signal: AbortSignal): Promise<Health> => {
     const request = options.isDelayed ? { revisionMin: `${revision.current + 1}`, maxWaitMs: healthWaitMs } : {};
@@ -158,5 +159,6 @@ function listenForShortcuts(jump: () => void): () => void {
   return () => removeEventListener('keydown', onKey);
 }
 
+listenForInput();
 const root = document.querySelector('#app');
 if (root !== null) render(<App />, root);

@@ -57,9 +57,18 @@ const columns: readonly Column<PartitionLog>[] = [
   },
 ];
 
+const refreshMsMin = 10_000;
+/** A long list is loaded less often, so that many open pages do not slow down the node. */
+const refreshMsPerLog = 60;
+
+function refreshMsOf({ brokers = [] }: LogDirs): number {
+  const logCount = (brokers[0]?.logDirs ?? []).reduce((sum, { logs = [] }) => sum + logs.length, 0);
+  return Math.max(refreshMsMin, refreshMsPerLog * logCount);
+}
+
 function LogsTab({ id: brokerId }: { readonly id: number }): JSX.Element {
   const load = (signal: AbortSignal): Promise<LogDirs> => call('ClusterService/DescribeLogDirs', { brokerId }, signal);
-  const state = useLoaded(load, { key: `${brokerId}`, everyMs: 10_000 });
+  const state = useLoaded(load, { key: `${brokerId}`, everyMs: refreshMsOf });
   return (
     <LoadedPart of={state}>
       {({ brokers = [] }) => {

@@ -2,12 +2,13 @@
  * The brokers: state, replicas and disks, and the operations that remove a broker from the cluster.
  */
 import type { JSX } from 'preact';
+import { useEffect } from 'preact/hooks';
 import { call, local } from '../api.ts';
 import type { Broker, BrokerPage, LogDirs } from '../api-types.ts';
 import { Badge, DialogButton, FormDialog, InputField, LoadedPart, PageTitle, SelectField } from '../components.tsx';
 import { int } from '../connect.ts';
 import { countOf, formatBytes, formatCount } from '../format.ts';
-import { useLoaded, useSilentNodes, type Loaded } from '../hooks.ts';
+import { useConsole, useLoaded, useSilentNodes, type Loaded } from '../hooks.ts';
 import { addressOf } from '../location.ts';
 import { Table, type Column } from '../table.tsx';
 
@@ -79,7 +80,11 @@ export function BrokerTable({ brokers, moreColumns = [] }: BrokerTableProps): JS
 export function BrokersPage(): JSX.Element {
   const load = (signal: AbortSignal): Promise<BrokerPage> =>
     call('ClusterService/ListBrokers', { ...local, pageSize: 1000 }, signal);
-  const brokers = useLoaded(load, { key: 'brokers', everyMs: 2000 });
+  // The list contains only metadata, so it changes only with the revision of the metadata.
+  const revision = useConsole().health.value?.metadataRevision ?? '';
+  const brokers = useLoaded(load, { key: 'brokers', everyMs: 60_000 });
+  // `reloadOn` would cancel the running request, so frequent changes could prevent every response.
+  useEffect(brokers.reload, [revision]);
   const disks = useLoaded(loadDisks, { key: 'disks', everyMs: 30_000 });
   return (
     <>

@@ -2,6 +2,7 @@
  * The list of consumer groups.
  */
 import type { JSX } from 'preact';
+import { useRef } from 'preact/hooks';
 import { listAll } from '../api.ts';
 import type { GroupPage, GroupState, GroupSummary } from '../api-types.ts';
 import { Badge, LoadedPart, PageTitle } from '../components.tsx';
@@ -96,12 +97,14 @@ const refreshMsPerGroup = 12;
 
 export function GroupsPage(): JSX.Element {
   const { q = '' } = useAddress().query;
-  const load = (signal: AbortSignal, isRepeated: boolean): Promise<readonly GroupSummary[]> =>
-    loadGroups(signal, { includeLag: true, maxAgeMs: isRepeated ? refreshMsMin : 0 });
-  const groups = useLoaded(load, {
-    key: 'groups',
-    everyMs: ({ length }) => Math.max(refreshMsMin, refreshMsPerGroup * length),
-  });
+  const refreshMs = useRef(refreshMsMin);
+  const load = async (signal: AbortSignal, isRepeated: boolean): Promise<readonly GroupSummary[]> => {
+    // With this maximum age, the node collects the groups only once per interval for all open pages.
+    const loaded = await loadGroups(signal, { includeLag: true, maxAgeMs: isRepeated ? refreshMs.current : 0 });
+    refreshMs.current = Math.max(refreshMsMin, refreshMsPerGroup * loaded.length);
+    return loaded;
+  };
+  const groups = useLoaded(load, { key: 'groups', everyMs: () => refreshMs.current });
   return (
     <>
       <PageTitle

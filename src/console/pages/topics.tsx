@@ -31,6 +31,10 @@ export async function loadTopics(signal: AbortSignal): Promise<readonly TopicSum
  */
 const partitionsWithSizeMax = 2000;
 
+const sizesMsMin = 60_000;
+/** The response contains each replica, so the page loads the sizes of many partitions less often. */
+const sizesMsPerPartition = 300;
+
 type TopicSizes = ReadonlyMap<string, number>;
 
 async function loadSizes(signal: AbortSignal): Promise<TopicSizes> {
@@ -90,7 +94,7 @@ export function TopicsPage(): JSX.Element {
   const { q = '' } = useAddress().query;
   // The list contains only metadata, so it changes only with the revision of the metadata.
   const revision = useConsole().health.value?.metadataRevision ?? '';
-  const topics = useLoaded(loadTopics, { key: 'topics', reloadOn: revision, everyMs: 60_000 });
+  const topics = useLoaded(loadTopics, { key: 'topics', reloadOn: revision, everyMs: 600_000 });
   return (
     <>
       <PageTitle title="Topics" about="Topics store the records. Open a topic to read its records.">
@@ -131,7 +135,8 @@ interface TopicTableProps {
 function TopicTable({ partitionCount, topics, whenEmpty }: TopicTableProps): JSX.Element {
   const hasSizes = partitionCount <= partitionsWithSizeMax;
   const load = hasSizes ? loadSizes : () => Promise.resolve(undefined);
-  const { value: sizes } = useLoaded(load, { key: `${hasSizes}`, reloadOn: `${partitionCount}`, everyMs: 60_000 });
+  const everyMs = Math.max(sizesMsMin, sizesMsPerPartition * partitionCount);
+  const { value: sizes } = useLoaded(load, { key: `${hasSizes}`, reloadOn: `${partitionCount}`, everyMs });
   return (
     <Table
       label="Topics"
