@@ -133,7 +133,7 @@ hostile: ## Test a real broker with misbehaving clients, and measure the effect 
 	@node --import tsx test/hostile/main.ts
 
 .PHONY: console
-console: ## Measure the web console in a browser, with 1,000 topics and 5,000 consumer groups: [ONLY=paint,processor,memory,kill]
+console: ## Measure the web console in a browser, with 1,000 topics and 5,000 consumer groups: [ONLY=paint,processor,memory,kill] [ACCELERATION=1 MINUTES=60]
 	@node --import tsx test/console/main.ts
 
 .PHONY: release-proto

@@ -3,7 +3,7 @@
  */
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { chromium, type Browser, type Page } from 'playwright-core';
+import { chromium, type Browser, type Locator, type Page } from 'playwright-core';
 
 /** The types of Playwright use these types of browsers, which the compiler does not know in programs for Node.js. */
 declare global {
@@ -42,6 +42,7 @@ const offline = [
 /** The last look is the look during the tests. */
 const looks = [
   ['dark', 1280, 'dark'],
+  ['narrow-dark', 390, 'dark'],
   ['narrow', 390, 'light'],
   ['wide', 1280, 'light'],
 ] as const;
@@ -113,6 +114,11 @@ export class ConsoleTab {
       await this.page.emulateMedia({ colorScheme });
       await this.page.screenshot({ path: join(folder, `${name}-${kind}.png`) });
     }
+  }
+
+  /** Returns the rendered rows of the table with this label. */
+  rowsOf(table: string): Locator {
+    return this.page.getByRole('table', { name: table }).locator('tbody tr:not([aria-hidden])');
   }
 
   /** Waits until the text is visible. */

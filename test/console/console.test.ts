@@ -5,8 +5,8 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { CompressionTypes, Kafka, logLevel } from 'kafkajs';
-import type { Browser, Download, Locator, Request } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import type { Browser, Download, Request } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { freeQuorumPort, ProcessFixture } from '../e2e/node-process.ts';
 import { ConsoleTab, findBrowser, startBrowser } from './browser.ts';
 
@@ -28,12 +28,12 @@ beforeAll(async () => {
   if (executable === undefined) return;
   const port = await freeQuorumPort(4);
   brokers = `127.0.0.1:${port}`;
-  address = `http://127.0.0.1:${port + 200}/`;
   const [cluster, started] = await Promise.all([
     bench.dev(['--brokers', '4', '--ephemeral', '--port', String(port)]),
     startBrowser(executable),
   ]);
   browser = started;
+  address = /The web console is at (\S+),/.exec(cluster.stdout)?.[1] ?? '';
   const [, kafkaBroker = ''] = /Kafka clients connect to ([^,\s]+)/.exec(cluster.stdout) ?? [];
   kafka = new Kafka({ brokers: [kafkaBroker.replace(/\.$/, '')], logLevel: logLevel.NOTHING });
   tab = await ConsoleTab.open(browser, address);
@@ -49,10 +49,6 @@ afterEach(async ({ task }) => {
   await tab.capture(task.name.replaceAll(/\W+/g, '-').slice(0, 50));
   expect(tab.problems.splice(0)).toEqual([]);
 });
-
-function rowsOf(table: string): Locator {
-  return tab.page.getByRole('table', { name: table }).locator('tbody tr:not([aria-hidden])');
-}
 
 /** Calls the API of the cluster without the browser. */
 async function call(method: string, request: object): Promise<Record<string, unknown>> {
@@ -84,10 +80,19 @@ async function textOf(action: Promise<unknown>): Promise<string> {
   return readFileSync(await download.path(), 'utf8');
 }
 
+/** Runs the command in the clipboard, and returns its output. */
+async function runCopiedCommand(): Promise<string> {
+  const command = await tab.page.evaluate<string>('navigator.clipboard.readText()');
+  const script = `odradek() { '${process.execPath}' '${bench.program}' "$@"; }\n${command}`;
+  const env = { ...process.env, ODRADEK_BROKERS: brokers };
+  const { stdout } = await promisify(execFile)('sh', ['-c', script], { env });
+  return stdout;
+}
+
 browserTest('every page shows its part of the cluster', async () => {
   await tab.goTo('');
-  await rowsOf('Brokers').nth(3).waitFor();
-  await rowsOf('Voters').getByText('Leader').waitFor();
+  await tab.rowsOf('Brokers').nth(3).waitFor();
+  await tab.rowsOf('Voters').getByText('Leader').waitFor();
   await tab.capture('empty-Overview');
   for (const [link, text] of Object.entries({
     Topics: 'The cluster has no topics.',
@@ -121,13 +126,13 @@ browserTest('a user creates a topic, writes records, and reads them newest first
   await tab.capture('empty-topic');
   for (const value of ['{"total":12345678901234567890}', 'second'])
     await tab.fillDialog('Produce', { Key: 'ada', Value: value, Headers: 'trace=7' }, 'Produce a record');
-  await rowsOf('Records').nth(1).waitFor();
-  expect(await rowsOf('Records').nth(0).innerText()).toMatch(/ada\s+second/);
-  await rowsOf('Records').nth(1).getByRole('button').click();
+  await tab.rowsOf('Records').nth(1).waitFor();
+  expect(await tab.rowsOf('Records').nth(0).innerText()).toMatch(/ada\s+second/);
+  await tab.rowsOf('Records').nth(1).getByRole('button').click();
   await tab.see('"total": 12345678901234567890');
   await tab.capture('message');
   await tab.fillDialog('Send', { Value: 'third' }, 'Edit and send again');
-  await rowsOf('Records').getByText('third').waitFor();
+  await tab.rowsOf('Records').getByText('third').waitFor();
   const saved = await textOf(page.getByRole('button', { name: 'Download records' }).click());
   const lines = saved.trim().split('\n');
   expect(lines.map((line) => (JSON.parse(line) as { value: string }).value)).toEqual([
@@ -137,14 +142,90 @@ browserTest('a user creates a topic, writes records, and reads them newest first
   ]);
   expect(JSON.parse(lines[0] ?? '')).toMatchObject({ key: 'ada', headers: [{ name: 'trace', value: '7' }] });
   await page.setViewportSize({ width: 390, height: 800 });
-  await expect.poll(() => rowsOf('Records').first().innerText()).toMatch(/partition \d\s+\d{4}-.*\s+ada\s+third/);
+  await expect.poll(() => tab.rowsOf('Records').first().innerText()).toMatch(/partition \d\s+\d{4}-.*\s+ada\s+third/);
   await page.setViewportSize({ width: 1280, height: 800 });
   await page.getByLabel('Show').selectOption('From a time');
-  await expect.poll(() => rowsOf('Records').first().innerText()).toContain('12345678901234567890');
+  await expect.poll(() => tab.rowsOf('Records').first().innerText()).toContain('12345678901234567890');
   await page.getByLabel('Show').selectOption('From an offset');
   await page.getByLabel('First offset').fill('99');
   await page.keyboard.press('Enter');
   await tab.see('choose an offset in this range');
+});
+
+browserTest('a user selects a partition and a position, and loads more records', async () => {
+  const { page } = tab;
+  const rows = tab.rowsOf('Records');
+  await call('TopicService/CreateTopic', { topic: { name: 'paged', partitionCount: 2 } });
+  const records = Array.from({ length: 60 }, (_, at) => ({ text: `value ${at};` }));
+  await call('RecordService/Publish', { topic: 'paged', partition: 0, records });
+  await tab.goTo('topics/paged/messages');
+  await tab.see('The newest 50 records');
+  await page.getByRole('button', { name: 'Show older records' }).click();
+  await tab.see('value 0;');
+  await page.getByLabel('Show').selectOption('Oldest records');
+  await tab.see('The first 50 records');
+  await page.getByRole('button', { name: 'Show later records' }).click();
+  await tab.see('value 59;');
+  await page.getByRole('button', { name: 'Record 57 of partition 0' }).click();
+  await page.getByRole('link', { name: 'partition 0, offset 57' }).click();
+  await tab.see(/^3 records$/);
+  // The URL contains the position and the open record.
+  await page.reload();
+  await page.getByRole('link', { name: 'partition 0, offset 57' }).waitFor();
+  expect(await rows.first().innerText()).toContain('value 57;');
+
+  await tab.goTo('topics/paged/messages');
+  await page.getByLabel('Partition', { exact: true }).selectOption('Partition 1');
+  await tab.see('The partition has no records.');
+  await call('RecordService/Publish', { topic: 'paged', partition: 1, records: [{ text: 'late' }] });
+  await page.getByRole('button', { name: 'Reload' }).click();
+  await rows.getByText('late').waitFor();
+  await page.getByRole('button', { name: 'Produce a record' }).click();
+  const dialog = page.getByRole('dialog');
+  await tab.capture('produce');
+  await dialog.getByLabel('Tombstone').check();
+  await dialog.getByLabel('Partition').selectOption('Partition 1');
+  await dialog.getByRole('button', { name: 'Produce' }).click();
+  await tab.see('The record was written to partition 1 at offset 1.');
+  await rows.getByText('tombstone').waitFor();
+});
+
+browserTest('a user changes the format of a value, and copies the value and its command', async () => {
+  const { page } = tab;
+  await publish('formats', ['{"a":1}']);
+  await tab.goTo('topics/formats/messages?open=0-0');
+  for (const [format, text] of Object.entries({ Hex: '7b 22 61 22', Text: '{"a":1}', JSON: '"a": 1' })) {
+    await page.getByRole('button', { name: format, exact: true }).click();
+    await page.locator('pre').getByText(text).waitFor();
+  }
+  await page.getByRole('button', { name: 'Copy value' }).click();
+  await tab.see('The value was copied.');
+  expect(await page.evaluate('navigator.clipboard.readText()')).toBe('{"a":1}');
+  await page.locator('.details').getByRole('button', { name: 'Copy odradek command' }).click();
+  await tab.see('The command was copied.');
+  expect(JSON.parse(await runCopiedCommand())).toMatchObject({ partition: 0, offset: 0 });
+});
+
+browserTest('a dialog shows the error of the node, and keeps the input of the user', async () => {
+  const { page } = tab;
+  await tab.goTo('topics');
+  await page.getByRole('button', { name: 'Create topic' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByLabel('Name').fill('compacted');
+  await dialog.getByLabel('Configs').fill('cleanup.policy=compact');
+  await dialog.getByLabel('Replicas').fill('9');
+  await page.keyboard.press('Enter');
+  await dialog.getByRole('alert').getByText(/9/).waitFor();
+  await tab.capture('create-topic');
+  await dialog.getByLabel('Replicas').fill('1');
+  await page.keyboard.press('Enter');
+  await tab.see('Topic compacted was created.');
+  await tab.goTo('topics/compacted/configs');
+  await page.getByRole('button', { name: 'Reset cleanup.policy' }).waitFor();
+  await tab.goTo('topics/missing');
+  await page.getByRole('alert').getByText('missing').waitFor();
+  await tab.goTo('nowhere');
+  await tab.see('The console has no page nowhere.');
 });
 
 browserTest('hostile contents of records are shown as text', async () => {
@@ -166,7 +247,7 @@ browserTest('hostile contents of records are shown as text', async () => {
 
   const { page } = tab;
   await tab.goTo('topics/hostile/messages');
-  await rowsOf('Records').nth(4).waitFor();
+  await tab.rowsOf('Records').nth(4).waitFor();
   await tab.see('pay\\u202eevil');
   const texts = [
     'alert(2)',
@@ -187,7 +268,7 @@ browserTest('hostile contents of records are shown as text', async () => {
   const saved = await textOf(page.getByRole('button', { name: 'Download value' }).click());
   expect(saved.length).toBe(html.length + 900_000);
   await page.getByRole('link', { name: 'Topics' }).last().click();
-  await rowsOf('Topics').getByText('hostile').waitFor();
+  await tab.rowsOf('Topics').getByText('hostile').waitFor();
   await tab.capture('topics');
 });
 
@@ -199,16 +280,16 @@ browserTest('new records appear live, and a pause keeps the list unchanged', asy
   await expect
     .poll(async () => {
       await publish('live', ['new']);
-      return rowsOf('Records').count();
+      return tab.rowsOf('Records').count();
     })
     .toBeGreaterThan(0);
   await tab.page.getByRole('button', { name: 'Pause' }).click();
   await publish('live', ['last']);
   await tab.page.getByRole('button', { name: /Continue \([1-9]/ }).waitFor();
-  expect(await rowsOf('Records').getByText('last').count()).toBe(0);
+  expect(await tab.rowsOf('Records').getByText('last').count()).toBe(0);
   await tab.page.getByRole('button', { name: /Continue/ }).click();
-  await rowsOf('Records').getByText('last').waitFor();
-  expect(await rowsOf('Records').getByText('old').count()).toBe(0);
+  await tab.rowsOf('Records').getByText('last').waitFor();
+  expect(await tab.rowsOf('Records').getByText('old').count()).toBe(0);
 });
 
 browserTest('the reset of a group shows the new offset of each partition, and then sets these offsets', async () => {
@@ -219,7 +300,7 @@ browserTest('the reset of a group shows the new offset of each partition, and th
   await tab.goTo('groups');
   await page.getByRole('button', { name: 'Lag in records' }).click();
   await expect
-    .poll(() => rowsOf('Consumer groups').allInnerTexts())
+    .poll(() => tab.rowsOf('Consumer groups').allInnerTexts())
     .toMatchObject([/reports.*\s3\s/s, /readers.*\s0\s/s]);
   await tab.capture('groups');
   await tab.goTo('topics/clicks/groups');
@@ -227,7 +308,7 @@ browserTest('the reset of a group shows the new offset of each partition, and th
   await tab.see('0 records');
   await page.getByRole('button', { name: 'Reset offsets' }).click();
   await page.getByRole('button', { name: 'Show the new offsets' }).click();
-  const row = rowsOf('New offsets').first();
+  const row = tab.rowsOf('New offsets').first();
   expect(await row.innerText()).toMatch(/clicks\s+0\s+4\s+-4/);
   await row.getByRole('spinbutton').fill('1');
   await tab.capture('reset');
@@ -235,6 +316,31 @@ browserTest('the reset of a group shows the new offset of each partition, and th
   await tab.see('3 records');
   const { offsets } = await call('GroupService/FetchOffsets', { group: 'readers' });
   expect(offsets).toMatchObject([{ topic: 'clicks', offset: '1' }]);
+});
+
+browserTest('the reset of a group computes the new offset for each kind of target', async () => {
+  const { page } = tab;
+  await publish('targets', ['a', 'b', 'c', 'd', 'e']);
+  await commitOffset('undecided', 'targets', 2);
+  await commitOffset('model', 'targets', 4);
+  await tab.goTo('groups/undecided');
+  await page.getByRole('button', { name: 'Reset offsets' }).click();
+  for (const { target, text, offset } of [
+    { target: 'latest', offset: '5' },
+    { target: 'time', text: '2001-01-01T00:00', offset: '0' },
+    { target: 'offset', text: '3', offset: '3' },
+    { target: 'shift', text: '-1', offset: '1' },
+    { target: 'like', text: 'model', offset: '4' },
+  ]) {
+    await page.getByRole('combobox', { name: 'New offset' }).selectOption(target);
+    if (text !== undefined) await page.locator('input[name=to]').fill(text);
+    await page.getByRole('button', { name: 'Show the new offsets' }).click();
+    expect(await tab.rowsOf('New offsets').getByRole('spinbutton').inputValue()).toBe(offset);
+    await page.getByRole('button', { name: 'Back' }).click();
+  }
+  await page.getByRole('button', { name: 'Cancel' }).click();
+  const { offsets } = await call('GroupService/FetchOffsets', { group: 'undecided' });
+  expect(offsets).toMatchObject([{ offset: '2' }]);
 });
 
 browserTest('a user deletes the offsets of a group, and the group', async () => {
@@ -247,7 +353,7 @@ browserTest('a user deletes the offsets of a group, and the group', async () => 
   await tab.see('The group has no partitions.');
   const member = { topics: ['visits'], sessionMs: 60_000 };
   await call('GroupService/GroupHeartbeat', { group: 'old-readers', memberId: 'visitor', member });
-  await rowsOf('Members').getByText('visitor').waitFor();
+  await tab.rowsOf('Members').getByText('visitor').waitFor();
   await tab.capture('group');
   await page.getByRole('button', { name: 'Delete group' }).click({ force: true });
   await tab.see('Stop the members of the group first.');
@@ -262,14 +368,14 @@ browserTest('a user changes the partitions, replicas and configs of a topic, and
   await call('TopicService/CreateTopic', { topic: { name: 'scratch', partitionCount: 1, replicationFactor: 3 } });
   await tab.goTo('topics/scratch/partitions');
   await tab.fillDialog('Change topic', { Partitions: '2' }, 'Change partitions and replicas');
-  await rowsOf('Partitions').nth(1).waitFor();
+  await tab.rowsOf('Partitions').nth(1).waitFor();
   const openMove = 'Move the replicas of partition 0';
   await tab.fillDialog('Move replicas', { 'Broker ids of the replicas': '3, 1, 2' }, openMove);
   await tab.see('The replicas of partition 0 move to the brokers 3, 1, 2.');
   await tab.capture('partitions');
   await page.getByRole('link', { name: 'Configs' }).click();
   await tab.fillDialog('Set config', { Value: '7200000' }, 'Edit retention.ms');
-  await rowsOf('Configs').getByText('7200000 (2 h)').waitFor();
+  await tab.rowsOf('Configs').getByText('7200000 (2 h)').waitFor();
   await tab.capture('configs');
   await tab.fillDialog('Reset config', {}, 'Reset retention.ms');
   await tab.see('retention.ms has its inherited value again.');
@@ -285,7 +391,7 @@ browserTest(
     await tab.fillDialog('Set log level', { 'Node id': '2' }, 'Set the log level of a node');
     await tab.see('The log level of node 2 was set.');
     await tab.goTo('brokers/1');
-    await rowsOf('Logs').first().waitFor();
+    await tab.rowsOf('Logs').first().waitFor();
     await tab.capture('broker');
     await tab.goTo('quorum');
     await tab.fillDialog('Transfer leadership', {}, 'Transfer leadership to another voter');
@@ -298,17 +404,59 @@ browserTest(
   },
 );
 
+browserTest('a user sets configs of the cluster and of a broker, and cancels a reassignment', async () => {
+  const rate = 'leader.replication.throttled.rate';
+  const move = (brokerIds: readonly number[]): Promise<unknown> =>
+    call('ClusterService/AlterPartitionReassignments', { name: 'moving', partitions: [{ partition: 0, brokerIds }] });
+  await call('TopicService/CreateTopic', { topic: { name: 'moving', partitionCount: 1, replicationFactor: 1 } });
+  for (let count = 0; count < 4; count += 1) await publish('moving', ['x'.repeat(900_000)]);
+  await tab.goTo('operations/configs');
+  // With this rate, the reassignment cannot end during the test.
+  await tab.fillDialog('Set config', { Value: '100000' }, `Edit ${rate}`);
+  await tab.goTo('brokers/2/configs');
+  await tab.rowsOf('Configs').getByText('100000').waitFor();
+  await tab.fillDialog('Set config', { Value: '90000' }, `Edit ${rate}`);
+  await tab.rowsOf('Configs').getByText('90000').waitFor();
+  await tab.capture('broker-configs');
+  await tab.fillDialog('Reset config', {}, `Reset ${rate}`);
+  await move([1, 2, 3]);
+  await tab.goTo('operations');
+  await tab.rowsOf('Reassignments').getByText('1, 2, 3').waitFor();
+  await tab.capture('reassignments');
+  await tab.fillDialog('Cancel reassignment', {}, 'Cancel the reassignment of partition 0 of moving');
+  await tab.see('No partition is moving.');
+  const { topic } = await call('TopicService/GetTopic', { name: 'moving' });
+  expect(topic).toMatchObject({ partitions: [{ replicas: [{}] }] });
+  await tab.goTo('operations/configs');
+  await tab.fillDialog('Reset config', {}, `Reset ${rate}`);
+  await call('TopicService/DeleteTopic', { name: 'moving' });
+});
+
+browserTest('a user raises a feature level', async () => {
+  const { page } = tab;
+  // A new cluster already has the highest level, so the test changes the level in the response.
+  const { features } = await call('ClusterService/ListFeatures', {});
+  const [feature] = features as [{ name: string; levelMax: number }];
+  const json = { features: [{ ...feature, level: 1 }] };
+  await page.route('**/*.ClusterService/ListFeatures', (route) => route.fulfill({ json }), { times: 1 });
+  await tab.goTo('operations/features');
+  const update = page.waitForRequest('**/*.ClusterService/UpdateFeatures');
+  await tab.fillDialog('Raise level', {}, 'Raise the level of metadata');
+  expect((await update).postDataJSON()).toEqual({ updates: [{ name: 'metadata', level: feature.levelMax }] });
+  await tab.see('The feature metadata has a new level.');
+});
+
 browserTest('a user aborts an open transaction', async () => {
   const producer = kafka.producer({ transactionalId: 'billing', idempotent: true, maxInFlightRequests: 1 });
   await producer.connect();
   const transaction = await producer.transaction();
   await transaction.send({ topic: 'orders', messages: [{ value: 'x' }] });
   await tab.goTo('operations/transactions');
-  await rowsOf('Transactions').getByText('open').waitFor();
+  await tab.rowsOf('Transactions').getByText('open').waitFor();
   await tab.capture('transactions');
   await tab.fillDialog('Abort transaction', {}, 'Abort the transaction of billing');
   await tab.see('The transaction of billing was aborted.');
-  await rowsOf('Transactions').getByText('aborted').waitFor();
+  await tab.rowsOf('Transactions').getByText('aborted').waitFor();
   await producer.disconnect();
 });
 
@@ -330,17 +478,20 @@ browserTest('a search shows the records that match, and the copied command finds
   await page.keyboard.press('Enter');
   await tab.see('300 of 300 offsets searched');
   await tab.see('11 matches');
-  expect(await rowsOf('Records').count()).toBe(11);
+  expect(await tab.rowsOf('Records').count()).toBe(11);
   await tab.capture('search');
   await page.getByRole('button', { name: 'Copy odradek command' }).click();
   await tab.see("Copied: odradek search logs 'line 29' --from start");
-  const command = await page.evaluate<string>('navigator.clipboard.readText()');
-  const script = `odradek() { '${process.execPath}' '${bench.program}' "$@"; }\n${command}`;
-  const env = { ...process.env, ODRADEK_BROKERS: brokers };
-  const { stdout } = await promisify(execFile)('sh', ['-c', script], { env });
+  const stdout = await runCopiedCommand();
   expect(stdout.trim().split('\n')).toHaveLength(11);
   await page.getByLabel('Search in').selectOption('Whole key');
   await tab.see('No record matches.');
+  await publish('logs', [{ key: 'traced', text: 'other', headers: [{ name: 'trace', text: '7' }] }]);
+  await page.getByLabel('Search in').selectOption('Header');
+  await page.getByLabel('Search for').fill('trace=7');
+  await page.keyboard.press('Enter');
+  await tab.rowsOf('Records').getByText('traced').waitFor();
+  expect(await tab.rowsOf('Records').count()).toBe(1);
 });
 
 browserTest('a user stops a search', async () => {
@@ -374,30 +525,6 @@ browserTest('a read-only console disables its buttons and shows the reason', asy
   await page.reload();
 });
 
-browserTest('a long list renders only the visible rows, and is filtered and sorted', async () => {
-  const { page } = tab;
-  const groups = Array.from({ length: 5000 }, (_, at) => ({ group: `group-${at}`, memberCount: at }));
-  await page.route('**/*.GroupService/ListGroups', async (route) => {
-    const { pageToken = '' } = route.request().postDataJSON() as { pageToken?: string };
-    const end = Number(pageToken) + 1000;
-    const nextPageToken = end < groups.length ? String(end) : '';
-    await route.fulfill({ json: { groups: groups.slice(Number(pageToken), end), nextPageToken } });
-  });
-  await tab.goTo('groups');
-  await tab.see('5,000 groups');
-  expect(await rowsOf('Consumer groups').count()).toBeLessThan(100);
-  await page.mouse.wheel(0, 1_000_000);
-  await page.getByRole('link', { name: 'group-4999' }).waitFor();
-  await page.getByRole('button', { name: 'Members' }).click();
-  await page.mouse.wheel(0, -1_000_000);
-  await expect.poll(() => rowsOf('Consumer groups').first().innerText()).toMatch(/^group-4999/);
-  // The key moves the focus to the filter, so that the following keys are its text.
-  await page.keyboard.type('/group-123');
-  await tab.see('11 groups');
-  expect(page.url()).toContain('q=group-123');
-  await page.unroute('**/*.GroupService/ListGroups');
-});
-
 browserTest('a hidden page sends no requests', async () => {
   const { page } = tab;
   const setHidden = (isHidden: boolean): Promise<void> =>
@@ -417,9 +544,29 @@ browserTest('a hidden page sends no requests', async () => {
   await next;
 });
 
+browserTest('the page of an idle user sends fewer requests until the next input', async () => {
+  const { page, problems } = await ConsoleTab.open(browser as Browser, address);
+  onTestFinished(() => page.context().close());
+  const isForGroup = (request: Request): boolean => request.url().endsWith('GroupService/GetGroup');
+  await commitOffset('watched', 'orders', 0);
+  await page.goto(`${address}#/groups/watched`);
+  await page.getByText('Coordinator').waitFor();
+  await page.evaluate('const now = performance.now.bind(performance); performance.now = () => now() + 60_000; 0');
+  await page.waitForRequest(isForGroup);
+  // For an active user, the page would send the next request after 2 s. For an idle user, it waits 8 s.
+  await expect(page.waitForRequest(isForGroup, { timeout: 3000 })).rejects.toThrow('Timeout');
+  const next = page.waitForRequest(isForGroup);
+  await page.mouse.move(10, 10);
+  await next;
+  expect(problems).toEqual([]);
+});
+
 browserTest('a user works with the keyboard alone', async () => {
   const { page } = tab;
   await tab.goTo('brokers');
+  await tab.rowsOf('Brokers').first().waitFor();
+  await page.getByRole('link', { name: 'Skip to the content' }).press('Enter');
+  expect(await page.locator(':focus').getAttribute('id')).toBe('main');
   await page.getByRole('button', { name: 'Drain broker 1' }).focus();
   await page.keyboard.press('Enter');
   await page.getByRole('dialog', { name: 'Drain broker 1' }).waitFor();
@@ -466,7 +613,7 @@ browserTest(
     await page.locator('button[aria-label="Remove broker 4"][aria-disabled=false]').waitFor({ timeout: 30_000 });
     await tab.fillDialog('Remove broker', {}, 'Remove broker 4');
     await tab.see('Broker 4 was removed.');
-    await expect.poll(() => rowsOf('Brokers').count()).toBe(3);
+    await expect.poll(() => tab.rowsOf('Brokers').count()).toBe(3);
   },
   60_000,
 );

@@ -1,100 +1,35 @@
 /**
  * `make console`: measures the web console on a cluster with three brokers, 1,000 topics and 5,000 consumer groups.
  *
- * The last measurement accelerates the timers of the page, so that the page sends as many requests as in an hour, and
- * reads the memory of the page after a garbage collection.
+ * The measurement of the memory accelerates the timers of the page, so that the page sends as many requests as in an
+ * hour, and reads the memory of the page after a garbage collection. `ACCELERATION=1 MINUTES=60` measures a real hour.
+ * With `TOPICS=10 GROUP_COUNT=10`, the cluster needs little processor time.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Browser } from 'playwright-core';
-import { mapConcurrently } from '../../src/api/group/lag.ts';
-import { freeQuorumPort, ProcessFixture, type ServingNode } from '../e2e/node-process.ts';
+import { ProcessFixture } from '../e2e/node-process.ts';
 import { ConsoleTab, findBrowser, startBrowser } from './browser.ts';
+import { Cluster } from './cluster.ts';
 
 const only = process.env['ONLY'];
 const topicCount = Number(process.env['TOPICS'] ?? 1000);
-const groupCount = Number(process.env['GROUPS'] ?? 5000);
+// Bash uses the name GROUPS for a variable of its own.
+const groupCount = Number(process.env['GROUP_COUNT'] ?? 5000);
 const tabCount = 20;
-const acceleration = 20;
+/** A shorter measurement would miss the list of groups, which the page of an idle user loads every two minutes. */
+const processorSeconds = Number(process.env['PROCESSOR_SECONDS'] ?? 120);
+/** If this variable is set, the users of the pages are never idle. */
+const areUsersActive = process.env['ACTIVE'] !== undefined;
+const activeUserScript = "setInterval(() => dispatchEvent(new Event('pointermove')), 10_000);";
+const acceleration = Number(process.env['ACCELERATION'] ?? 20);
 /** After this time, the charts have their maximum number of values. The overview gets one of 300 values every 10 s. */
 const chartsFullMs = 3_600_000;
 const memoryMinutes = Number(process.env['MINUTES'] ?? 3);
-
-const nodeIds = [1, 2, 3];
-
-class Cluster {
-  readonly address: string;
-  readonly #fixture: ProcessFixture;
-  readonly #port: number;
-  readonly #folders: readonly string[];
-  /** The node with the id 1 is the first element. */
-  nodes: readonly ServingNode[] = [];
-
-  private constructor(fixture: ProcessFixture, port: number) {
-    this.#fixture = fixture;
-    this.#port = port;
-    this.#folders = nodeIds.map(() => fixture.folder());
-    this.address = `http://127.0.0.1:${port + 200}/`;
-  }
-
-  static async start(fixture: ProcessFixture): Promise<Cluster> {
-    const cluster = new Cluster(fixture, await freeQuorumPort());
-    cluster.nodes = await Promise.all(nodeIds.map((id) => cluster.#serve(id)));
-    return cluster;
-  }
-
-  #serve(id: number): Promise<ServingNode> {
-    const peer = (node: number): string => `127.0.0.1:${this.#port + node + 99}`;
-    return this.#fixture.serve(this.#folders[id - 1] ?? '', [
-      `node.id=${id}`,
-      'node.roles=quorum,broker',
-      `api.listen=127.0.0.1:${this.#port + id - 1}`,
-      `peer.listen=${peer(id)}`,
-      `quorum.voters=${nodeIds.map((voter) => `${voter}@${peer(voter)}`).join(',')}`,
-    ]);
-  }
-
-  async restart(id: number): Promise<void> {
-    const restarted = await this.#serve(id);
-    this.nodes = this.nodes.map((node, at) => (at === id - 1 ? restarted : node));
-  }
-
-  async call<Response>(method: string, request: object): Promise<Response> {
-    const headers = { 'content-type': 'application/json' };
-    const url = `${this.address}odradek.v1.${method}`;
-    for (;;) {
-      const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(request) });
-      if (response.ok) return (await response.json()) as Response;
-      // A started node answers with this status until the quorum has a leader.
-      if (response.status !== 503) throw new Error(`${method}: ${await response.text()}`);
-      await pause(100);
-    }
-  }
-
-  async waitForBrokers(): Promise<void> {
-    for (;;) {
-      const { brokers = [] } = await this.call<{ brokers?: { state: string }[] }>('ClusterService/ListBrokers', {});
-      if (brokers.filter(({ state }) => state === 'BROKER_STATE_ACTIVE').length === nodeIds.length) return;
-      await pause(100);
-    }
-  }
-
-  async fill(): Promise<void> {
-    const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
-    await mapConcurrently(numbers(topicCount), (at) =>
-      this.call('TopicService/CreateTopic', {
-        topic: { name: `topic-${at}`, partitionCount: 1, replicationFactor: 3 },
-      }),
-    );
-    await mapConcurrently(numbers(groupCount), (at) => {
-      const offsets = [{ topic: `topic-${at % topicCount}`, partition: 0, offset: 0 }];
-      return this.call('GroupService/CommitOffsets', { group: `group-${at}`, offsets });
-    });
-  }
-
-  async leader(): Promise<number> {
-    return (await this.call<{ leaderId: number }>('QuorumService/GetQuorum', {})).leaderId;
-  }
-}
+/** Without acceleration, the measurement does not wait for full charts, so its values contain the growth of the charts. */
+const warmUpMs = acceleration === 1 ? 0 : chartsFullMs / acceleration;
+const memoryStepCount = 12;
+/** The live page has its maximum of 500 records after about four minutes. */
+const recordIntervalMs = 500;
 
 function print(name: string, value: string): void {
   process.stdout.write(`${name.padEnd(64)} ${value}\n`);
@@ -128,27 +63,71 @@ async function processorUse({ nodes }: Cluster, seconds: number): Promise<number
   return nodes.map((node, at) => (node.cpuSeconds - (before[at] ?? 0)) / seconds);
 }
 
+/** The tabs of one measurement show these places in turn. */
+const processorPlaces = {
+  overview: [''],
+  topics: ['topics'],
+  groups: ['groups'],
+  'all kinds': [
+    '',
+    'topics',
+    'topics/topic-1/messages?from=live',
+    'topics/topic-1/partitions',
+    'groups',
+    'groups/group-1',
+    'brokers',
+    'brokers/1',
+    'quorum',
+    'operations',
+  ],
+};
+
 async function measureProcessor(browser: Browser, cluster: Cluster): Promise<void> {
   const percent = (shares: readonly number[]): string =>
     shares.map((share) => `${(share * 100).toFixed(1)} %`).join(', ');
-  await pause(3000);
-  const idle = await processorUse(cluster, 15);
+  await pause(10_000);
+  const idle = await processorUse(cluster, processorSeconds / 4);
   print('processor use of the nodes without a page', percent(idle));
-  for (const place of ['', 'topics', 'groups']) {
+  for (const [name, places] of Object.entries(processorPlaces)) {
     const tabs = await Promise.all(Array.from({ length: tabCount }, () => ConsoleTab.open(browser, cluster.address)));
-    for (const tab of tabs) await tab.goTo(place);
+    if (areUsersActive) for (const { page } of tabs) await page.addInitScript(activeUserScript);
+    for (const [at, tab] of tabs.entries()) await tab.goTo(places[at % places.length] ?? '');
     // The first requests of the pages do not count, because a page can stay open for hours.
-    await pause(10_000);
-    const busy = await processorUse(cluster, 15);
+    // After 30 s, the pages also count their user as idle.
+    await pause(35_000);
+    const requests = countRequests(tabs);
+    const busy = await processorUse(cluster, processorSeconds);
     const added = busy.map((share, at) => share - (idle[at] ?? 0));
-    print(`additional processor use with ${tabCount} pages /#/${place}`, percent(added));
+    print(`additional processor use with ${tabCount} pages: ${name}`, percent(added));
+    print(`  requests in ${processorSeconds} s`, [...requests].map((entry) => entry.join(' ')).join(', '));
     for (const tab of tabs) await tab.page.context().close();
   }
 }
 
+/** Returns a map that counts the following requests of the tabs for each method. */
+function countRequests(tabs: readonly ConsoleTab[]): ReadonlyMap<string, number> {
+  const counts = new Map<string, number>();
+  for (const { page } of tabs)
+    page.on('request', (request) => {
+      const method = request.url().replace(/.*\//, '');
+      counts.set(method, (counts.get(method) ?? 0) + 1);
+    });
+  return counts;
+}
+
 async function measureMemory(browser: Browser, cluster: Cluster): Promise<void> {
   const places = ['', 'groups/group-1', 'topics/topic-1/messages?from=live'];
-  await Promise.all(places.map((place) => measurePageMemory(browser, cluster, place)));
+  const end = new AbortController();
+  const pages = Promise.all(places.map((place) => measurePageMemory(browser, cluster, place)));
+  await Promise.all([pages.finally(() => end.abort()), publishSlowly(cluster, end.signal)]);
+}
+
+/** The records appear on the live page, and change the throughput and the lag of `group-1`. */
+async function publishSlowly(cluster: Cluster, signal: AbortSignal): Promise<void> {
+  for (let number = 0; !signal.aborted; number += 1) {
+    await cluster.call('RecordService/Publish', { topic: 'topic-1', records: [{ text: `{"number":${number}}` }] });
+    await pause(recordIntervalMs);
+  }
 }
 
 async function measurePageMemory(browser: Browser, { address }: Cluster, place: string): Promise<void> {
@@ -157,18 +136,19 @@ async function measurePageMemory(browser: Browser, { address }: Cluster, place: 
     const wait = setTimeout;
     window.setTimeout = (work, ms, ...rest) => wait(work, ms / ${acceleration}, ...rest);
   `);
+  await page.addInitScript(activeUserScript);
   await page.goto(`${address}#/${place}`);
   const session = await page.context().newCDPSession(page);
-  const megabytes: number[] = [];
-  for (let quarter = 0; quarter <= 4; quarter += 1) {
-    // The charts reach their maximum number of values before the first measurement.
-    await pause(quarter === 0 ? chartsFullMs / acceleration : (memoryMinutes / 4) * 60_000);
+  await pause(warmUpMs);
+  const stepMinutes = memoryMinutes / memoryStepCount;
+  for (let step = 1; step <= memoryStepCount; step += 1) {
+    await pause(stepMinutes * 60_000);
     await session.send('HeapProfiler.collectGarbage');
     const { usedSize } = await session.send('Runtime.getHeapUsage');
-    megabytes.push(usedSize / 1e6);
+    const { nodes } = await session.send('Memory.getDOMCounters');
+    const minutes = (step * stepMinutes * acceleration).toFixed(1);
+    print(`memory of /#/${place} after ${minutes} min`, `${(usedSize / 1e6).toFixed(2)} MB, ${nodes} DOM nodes`);
   }
-  const minutes = memoryMinutes * acceleration;
-  print(`memory of /#/${place} during ${minutes} min`, `${megabytes.map((each) => each.toFixed(2)).join(', ')} MB`);
   await page.context().close();
 }
 
@@ -199,10 +179,10 @@ if (executable === undefined) throw new Error('This machine has no Chromium. Ins
 const fixture = new ProcessFixture();
 const browser = await startBrowser(executable);
 try {
-  const cluster = await Cluster.start(fixture);
+  const cluster = await Cluster.start(fixture, 3);
   await cluster.waitForBrokers();
   const startMs = performance.now();
-  await cluster.fill();
+  await cluster.fill(topicCount, groupCount);
   print('topics and groups created after', `${((performance.now() - startMs) / 1000).toFixed(1)} s`);
   const measurements = { paint: measurePaint, processor: measureProcessor, memory: measureMemory, kill: measureKill };
   for (const [name, measure] of Object.entries(measurements))

@@ -1,0 +1,55 @@
+/**
+ * Kills nodes while the web console is open in a real browser. `make console` measures how soon the page shows this.
+ */
+import { expect, onTestFinished, test } from 'vitest';
+import { ProcessFixture } from '../e2e/node-process.ts';
+import { ConsoleTab, findBrowser, startBrowser } from './browser.ts';
+import { Cluster } from './cluster.ts';
+
+const executable = findBrowser();
+
+test.skipIf(executable === undefined)(
+  'the pages show a killed broker, and that their own node has stopped',
+  async () => {
+    const fixture = new ProcessFixture();
+    onTestFinished(() => fixture.stopAll());
+    const browser = await startBrowser(executable ?? '');
+    onTestFinished(() => browser.close());
+    const cluster = await Cluster.start(fixture, 3);
+    await cluster.waitForBrokers();
+    await cluster.fill(3, 0);
+    const tab = await ConsoleTab.open(browser, cluster.address);
+    const problems = tab.page.getByRole('list', { name: 'Problems' });
+    await tab.goTo('');
+    await tab.rowsOf('Brokers').nth(2).waitFor();
+
+    const brokersTab = await ConsoleTab.open(browser, cluster.address);
+    await brokersTab.goTo('brokers');
+    await brokersTab.rowsOf('Brokers').nth(2).waitFor();
+
+    await cluster.nodes[2]?.end('SIGKILL');
+    await problems.getByText(/^Affected: .*broker 3/).waitFor();
+    await problems.getByText('Remedy: start the broker, or check').waitFor();
+    await tab
+      .rowsOf('Brokers')
+      .nth(2)
+      .getByText(/Fenced|No response/)
+      .waitFor();
+    await brokersTab.see(/Fenced|No response/);
+    await brokersTab.capture('killed-brokers');
+    await tab.capture('killed-overview');
+    await tab.goTo('topics');
+    await tab.see('1 under-replicated');
+    await tab.capture('killed-topics');
+    await tab.goTo('topics/topic-0/partitions');
+    await tab.see('not in sync');
+    await tab.capture('killed-partitions');
+    await tab.goTo('');
+    await problems.waitFor();
+    expect(tab.problems).toEqual([]);
+
+    await cluster.nodes[0]?.end('SIGKILL');
+    await tab.see('Start the node, or open the console of another node.');
+    await tab.capture('killed-own-node');
+  },
+);
