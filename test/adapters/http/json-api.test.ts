@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { apiDescriptorSet } from '../../../src/adapters/api-descriptor-set.ts';
-import type { HttpApi } from '../../../src/adapters/http/json-api.ts';
+import { ReplyConverter, type HttpApi } from '../../../src/adapters/http/json-api.ts';
 import { ApiDescriptors, isReadOnly } from '../../../src/adapters/http/json-methods.ts';
 import { HttpListener, type HttpListenOptions } from '../../../src/adapters/http/listener.ts';
 import type { Identity } from '../../../src/base/identity.ts';
