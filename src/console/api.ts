@@ -20,10 +20,24 @@ const responseMsMax = 20_000;
  * Calls a method of the API, and returns the response. `method` is a service and a method of `odradek.v1`, such as
  * `TopicService/GetTopic`.
  */
-export async function call<Response>(method: string, request: object = {}, signal?: AbortSignal): Promise<Response> {
+export function call<Response>(method: string, request: object = {}, signal?: AbortSignal): Promise<Response> {
+  return callWith(method, request, { signal });
+}
+
+/** Like `call`, but tells the node the time limit of the page. Without a time limit, the node waits at most 9 s. */
+export function callDelayed<Response>(method: string, request: object, signal: AbortSignal): Promise<Response> {
+  return callWith(method, request, { signal, headers: { 'connect-timeout-ms': `${responseMsMax}` } });
+}
+
+async function callWith<Response>(
+  method: string,
+  request: object,
+  { signal, headers = {} }: { readonly signal: AbortSignal | undefined; readonly headers?: object },
+): Promise<Response> {
   const tooLate = AbortSignal.timeout(responseMsMax);
   const response = await post(method, {
     type: 'application/json',
+    headers,
     body: JSON.stringify(request),
     signal: signal === undefined ? tooLate : AbortSignal.any([signal, tooLate]),
   });
@@ -65,12 +79,13 @@ export async function* stream<Response>(
 
 interface PostOptions {
   readonly type: string;
+  readonly headers?: object;
   readonly body: BodyInit;
   readonly signal: AbortSignal;
 }
 
-async function post(method: string, { type, body, signal }: PostOptions): Promise<Response> {
-  const headers = { 'content-type': type, 'connect-protocol-version': '1' };
+async function post(method: string, { type, body, signal, ...options }: PostOptions): Promise<Response> {
+  const headers = { ...options.headers, 'content-type': type, 'connect-protocol-version': '1' };
   try {
     return await fetch(`/odradek.v1.${method}`, { method: 'POST', headers, body, signal });
   } catch (error) {

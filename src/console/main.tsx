@@ -3,7 +3,7 @@
  */
 import { render, type JSX } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import { call } from './api.ts';
+import { callDelayed } from './api.ts';
 import type { Health } from './api-types.ts';
 import { int } from './connect.ts';
 import { countOf } from './format.ts';
@@ -50,7 +50,7 @@ function App(): JSX.Element {
   const revision = useRef(0);
   const loadHealth = async (signal: AbortSignal): Promise<Health> => {
     const request = options.isDelayed ? { revisionMin: `${revision.current + 1}`, maxWaitMs: healthWaitMs } : {};
-    const loaded = await call<Health>('ClusterService/GetHealth', request, signal);
+    const loaded = await callDelayed<Health>('ClusterService/GetHealth', request, signal);
     revision.current = int(loaded.metadataRevision);
     return loaded;
   };
