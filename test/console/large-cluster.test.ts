@@ -51,7 +51,8 @@ browserTest('the overview counts the topics, and shows the throughput', async ()
 browserTest('the list of groups renders only the visible rows, and is sorted and filtered', async () => {
   const { page } = tab;
   const rows = tab.rowsOf('Consumer groups');
-  await cluster.call('RecordService/Publish', { topic: 'topic-7', records: Array(1000).fill({ text: 'x' }) });
+  const records = Array.from({ length: 1000 }, () => ({ text: 'x' }));
+  await cluster.call('RecordService/Publish', { topic: 'topic-7', records });
   await tab.goTo('groups');
   await tab.see('5,000 groups');
   await tab.capture('large-groups');
