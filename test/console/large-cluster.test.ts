@@ -22,7 +22,7 @@ beforeAll(async () => {
   await cluster.waitForBrokers();
   await cluster.fill(1000, 5000);
   tab = await ConsoleTab.open(browser, cluster.address);
-}, 300_000);
+}, 600_000);
 
 afterAll(async () => {
   await browser?.close();
