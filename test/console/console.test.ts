@@ -50,6 +50,11 @@ afterEach(async ({ task }) => {
   expect(tab.problems.splice(0)).toEqual([]);
 });
 
+/** Without this limit, `expect.poll` waits only one second, which is too short on a busy machine. */
+function eventually<Value>(read: () => Promise<Value>): ReturnType<typeof expect.poll<Value>> {
+  return expect.poll(read, { timeout: 15_000 });
+}
+
 /** Calls the API of the cluster without the browser. */
 async function call(method: string, request: object): Promise<Record<string, unknown>> {
   const response = await fetch(`${address}odradek.v1.${method}`, {
@@ -142,10 +147,10 @@ browserTest('a user creates a topic, writes records, and reads them newest first
   ]);
   expect(JSON.parse(lines[0] ?? '')).toMatchObject({ key: 'ada', headers: [{ name: 'trace', value: '7' }] });
   await page.setViewportSize({ width: 390, height: 800 });
-  await expect.poll(() => tab.rowsOf('Records').first().innerText()).toMatch(/partition \d\s+\d{4}-.*\s+ada\s+third/);
+  await eventually(() => tab.rowsOf('Records').first().innerText()).toMatch(/partition \d\s+\d{4}-.*\s+ada\s+third/);
   await page.setViewportSize({ width: 1280, height: 800 });
   await page.getByLabel('Show').selectOption('From a time');
-  await expect.poll(() => tab.rowsOf('Records').first().innerText()).toContain('12345678901234567890');
+  await eventually(() => tab.rowsOf('Records').first().innerText()).toContain('12345678901234567890');
   await page.getByLabel('Show').selectOption('From an offset');
   await page.getByLabel('First offset').fill('99');
   await page.keyboard.press('Enter');
@@ -277,12 +282,10 @@ browserTest('new records appear live, and a pause keeps the list unchanged', asy
   await tab.goTo('topics/live/messages?from=live');
   await tab.see('The page shows new records');
   // The stream begins at the end of the topic, which the page does not show.
-  await expect
-    .poll(async () => {
-      await publish('live', ['new']);
-      return tab.rowsOf('Records').count();
-    })
-    .toBeGreaterThan(0);
+  await eventually(async () => {
+    await publish('live', ['new']);
+    return tab.rowsOf('Records').count();
+  }).toBeGreaterThan(0);
   await tab.page.getByRole('button', { name: 'Pause' }).click();
   await publish('live', ['last']);
   await tab.page.getByRole('button', { name: /Continue \([1-9]/ }).waitFor();
@@ -299,9 +302,10 @@ browserTest('the reset of a group shows the new offset of each partition, and th
   await commitOffset('reports', 'clicks', 1);
   await tab.goTo('groups');
   await page.getByRole('button', { name: 'Lag in records' }).click();
-  await expect
-    .poll(() => tab.rowsOf('Consumer groups').allInnerTexts())
-    .toMatchObject([/reports.*\s3\s/s, /readers.*\s0\s/s]);
+  await eventually(() => tab.rowsOf('Consumer groups').allInnerTexts()).toMatchObject([
+    /reports.*\s3\s/s,
+    /readers.*\s0\s/s,
+  ]);
   await tab.capture('groups');
   await tab.goTo('topics/clicks/groups');
   await page.getByRole('link', { name: 'readers' }).click();
@@ -576,7 +580,7 @@ browserTest('a user works with the keyboard alone', async () => {
   await page.keyboard.press('Control+k');
   await page.getByRole('dialog').getByRole('textbox').waitFor();
   await page.keyboard.type('1');
-  await expect.poll(() => page.getByRole('dialog').getByRole('link').first().innerText()).toBe('Broker 1');
+  await eventually(() => page.getByRole('dialog').getByRole('link').first().innerText()).toBe('Broker 1');
   await page.keyboard.press('Backspace');
   await page.keyboard.type('clicks');
   await page.getByRole('dialog').getByRole('link', { name: 'Topic clicks' }).waitFor();
@@ -613,7 +617,7 @@ browserTest(
     await page.locator('button[aria-label="Remove broker 4"][aria-disabled=false]').waitFor({ timeout: 30_000 });
     await tab.fillDialog('Remove broker', {}, 'Remove broker 4');
     await tab.see('Broker 4 was removed.');
-    await expect.poll(() => tab.rowsOf('Brokers').count()).toBe(3);
+    await eventually(() => tab.rowsOf('Brokers').count()).toBe(3);
   },
   60_000,
 );
