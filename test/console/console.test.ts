@@ -222,7 +222,7 @@ browserTest('a dialog shows the error of the node, and keeps the input of the us
   await page.keyboard.press('Enter');
   await dialog.getByRole('alert').getByText(/9/).waitFor();
   await tab.capture('create-topic');
-  await dialog.getByLabel('Replicas').fill('1');
+  await dialog.getByLabel('Replicas').fill('3');
   await page.keyboard.press('Enter');
   await tab.see('Topic compacted was created.');
   await tab.goTo('topics/compacted/configs');
