@@ -671,4 +671,22 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/node/forwarded-requests.test.ts'],
     breaks: /do not contain the names of hidden topics/,
   },
+  {
+    id: 'SEC110',
+    bug: 'a pipelined HTTP request opens a call that never ends',
+    file: 'src/adapters/http/listener.ts',
+    find: 'if (response.socket !== null) return',
+    replace: 'if (response.socket !== undefined) return',
+    tests: ['test/adapters/http/json-api.test.ts'],
+    breaks: /leaves no open call when its connection closes/,
+  },
+  {
+    id: 'SEC111',
+    bug: 'any number of HTTP requests can wait on one connection',
+    file: 'src/adapters/http/listener.ts',
+    find: 'this.#waiting.add(socket);',
+    replace: '',
+    tests: ['test/adapters/http/json-api.test.ts'],
+    breaks: /closes a connection with many pipelined requests/,
+  },
 ];

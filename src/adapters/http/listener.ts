@@ -59,12 +59,14 @@ export class HttpListener {
   #endpoint = '';
   readonly #options: HttpListenOptions;
   readonly #server = createServer({ keepAliveTimeout: connectionIdleMsMax }, (request, response) =>
-    this.#serve(request, response),
+    this.#serveInTurn(request, response),
   );
   readonly #connections: ClientConnections;
   /** Accepts the TLS connections; undefined on loopback addresses, and on nodes without certificates. */
   readonly #tls: TlsAcceptor | undefined;
   readonly #console: ConsoleFiles | undefined;
+  /** Connections on which a request waits until the previous response is complete. */
+  readonly #waiting = new WeakSet<Socket>();
   #api: Promise<JsonApi> | undefined;
   #sweepTimer: NodeJS.Timeout | undefined;
 
@@ -131,6 +133,25 @@ export class HttpListener {
       this.#tls?.checkCertificates();
       if (this.#connections.open > 0) this.#scheduleSweep();
     }, sweepMs).unref();
+  }
+
+  /**
+   * Serves a request only after the previous response of its connection is complete. Until then, the new response has no
+   * socket, and Node.js 20 does not emit `close` for it, so the call would never end if the connection closes.
+   *
+   * One request can wait, because a client can receive a response before Node.js reports the end of the write. Only a
+   * client that uses pipelining sends more requests, and the listener closes its connection.
+   */
+  #serveInTurn(request: IncomingMessage, response: ServerResponse): void {
+    const { socket } = request;
+    if (socket.destroyed) return;
+    if (response.socket !== null) return this.#serve(request, response);
+    if (this.#waiting.has(socket)) return void socket.destroy();
+    this.#waiting.add(socket);
+    response.once('socket', () => {
+      this.#waiting.delete(socket);
+      this.#serveInTurn(request, response);
+    });
   }
 
   #serve(request: IncomingMessage, response: ServerResponse): void {

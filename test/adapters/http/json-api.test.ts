@@ -1,10 +1,12 @@
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
+import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { apiDescriptorSet } from '../../../src/adapters/api-descriptor-set.ts';
 import { ReplyConverter, type HttpApi } from '../../../src/adapters/http/json-api.ts';
 import { ApiDescriptors, isReadOnly } from '../../../src/adapters/http/json-methods.ts';
 import { HttpListener, type HttpListenOptions } from '../../../src/adapters/http/listener.ts';
+import { hostAndPort } from '../../../src/base/endpoint.ts';
 import type { Identity } from '../../../src/base/identity.ts';
 import { ok, refused, type Result } from '../../../src/base/result.ts';
 import { statusOf, statusOk, type Status } from '../../../src/base/status.ts';
@@ -325,4 +327,33 @@ test('a large response is converted again only if its bytes or its method differ
   for (let byte = 10; byte < 26; byte += 1) convert(byte);
   convert(1);
   expect(decode).toHaveBeenCalledTimes(20);
+});
+
+/** Sends several requests on a new connection, without waiting for the responses. */
+function pipelineReads(count: number): Socket {
+  const headers = 'host: localhost\r\ncontent-type: application/connect+json\r\ncontent-length: 0';
+  const socket = connect(hostAndPort(listener.endpoint)).on('error', () => {});
+  socket.write(`POST /odradek.v1.${read} HTTP/1.1\r\n${headers}\r\n\r\n`.repeat(count));
+  return socket.resume();
+}
+
+test('a request that waits for the previous response leaves no open call when its connection closes', async () => {
+  const socket = pipelineReads(2);
+  onRead = () => socket.destroy();
+  await vi.waitUntil(() => closed.length > 0, 60_000);
+  expect(acceptedReads).toBe(1);
+});
+
+test('a request that arrives before the previous response is complete gets a response', async () => {
+  const socket = pipelineReads(2);
+  await vi.waitUntil(() => closed.length === 2, 60_000);
+  expect(closed).toEqual([statusOk, statusOk]);
+  socket.destroy();
+});
+
+test('the node closes a connection with many pipelined requests', async () => {
+  const socket = pipelineReads(20);
+  onRead = () => socket.destroy();
+  await new Promise((resolve) => socket.once('close', resolve));
+  expect(acceptedReads).toBe(0);
 });

@@ -69,3 +69,26 @@ test('an open connection ends after its certificate was revoked', async () => {
   await closed;
   pages.close();
 });
+
+test('a client can send each request directly after the previous response, on one connection', async () => {
+  const authority = makeTestAuthority();
+  const page = () => ({ status: 200, contentType: 'text/plain', text: 'ok'.repeat(20_000) }) as const;
+  const tls = { ...authority.node(1), clientCa: authority.cert };
+  const pages = await open({
+    pages: { '/healthz': page },
+    security: { tls, publicPaths: ['/healthz'], mayRead: () => false },
+  });
+  const { port } = hostAndPort(pages.endpoint);
+  const agent = new Agent({ keepAlive: true, maxSockets: 1, ca: Buffer.from(authority.cert) });
+  const sockets = new Set<unknown>();
+  const requests = Array.from({ length: 100 }, () => get({ host: '127.0.0.1', port, path: '/healthz', agent }));
+  await Promise.all(
+    requests.map(async (request) => {
+      const [response] = (await once(request, 'response')) as [IncomingMessage];
+      sockets.add(response.socket);
+      await once(response.resume(), 'end');
+    }),
+  );
+  expect(sockets.size).toBe(1);
+  pages.close();
+});
