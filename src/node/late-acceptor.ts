@@ -3,7 +3,12 @@
  * loads the code for Kafka clients only when the first of them connects.
  */
 import { EarlyEvents } from '../api/server/early-events.ts';
+import { statusOf } from '../base/status.ts';
 import type { StreamAcceptor } from '../ports/stream.ts';
+
+/** Maximum number of waiting messages of one stream. A Kafka connection accepts the same number of open requests. */
+const messagesWaitingMax = 16_384;
+const tooManyMessages = statusOf('resource-exhausted', `more than ${messagesWaitingMax} messages wait for the handler`);
 
 /**
  * Calls `load` when the first stream opens. Events of a stream wait until the code is loaded. `onFault` gets the error
@@ -22,6 +27,17 @@ export function acceptLater(load: () => Promise<StreamAcceptor>, onFault: (fault
         early.passTo(loaded(incoming, stream));
       })
       .catch(onFault);
-    return early;
+    let waiting = 0;
+    return {
+      onMessage(ownedMessage) {
+        early.onMessage(ownedMessage);
+        if (accept !== undefined) return;
+        waiting += 1;
+        if (waiting > messagesWaitingMax) stream.close(tooManyMessages);
+      },
+      onCredit: () => early.onCredit(),
+      onEnd: () => early.onEnd(),
+      onClose: (status) => early.onClose(status),
+    };
   };
 }

@@ -153,19 +153,20 @@ function callWith(logins: Logins, authorization: string, accept: StreamAcceptor)
   });
 }
 
-test('a client cannot fill the memory with large messages while the node checks its password', async () => {
-  let finishCheck = (): void => {};
-  const derive = () => new Promise<Uint8Array>((resolve) => (finishCheck = () => resolve(new Uint8Array(32))));
-  const metadata = await metadataWith({});
-  const logins = loginsWith({ passwords: passwordsWith({ functions: { ...nodePasswordHash, derive }, metadata }) });
-  const authorization = `Basic ${Buffer.from('alice:wrong password').toString('base64')}`;
-  const call = callWith(logins, authorization, () => expect.unreachable('the password is wrong'));
-  const message = new Uint8Array(8 * 1024 * 1024);
-  for (let count = 0; count < 5; count += 1) call.message(message);
-  expect(call.releasedBytes).toBe(3 * message.length);
-  finishCheck();
-  expect((await call.closed()).name).toBe('unauthenticated');
-  expect(call.releasedBytes).toBe(5 * message.length);
+test.each([
+  ['large', { bytes: 8 * 1024 * 1024, count: 5 }],
+  ['empty', { bytes: 0, count: 100_000 }],
+])('a client cannot fill the memory with %s messages while the node checks its password', async (_kind, flood) => {
+  const logins = loginsWith({ passwords: passwordsWith({ metadata: await metadataWith({}) }) });
+  const callAs = (user: string) =>
+    callWith(logins, `Basic ${Buffer.from(`${user}:wrong password`).toString('base64')}`, () => expect.unreachable());
+  const call = callAs('alice');
+  const message = new Uint8Array(flood.bytes);
+  for (let count = 0; count < flood.count; count += 1) call.message(message);
+  expect(call.status?.name).toBe('resource-exhausted');
+  expect(call.releasedBytes).toBe(flood.count * flood.bytes);
+  // The memory is free again for the next call from the same address.
+  expect((await callAs('bob').message(message).closed()).name).toBe('unauthenticated');
 });
 
 /** Accepts each token as the name of its user, until `expired` contains the user. */

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { statusOk } from '../../src/base/status.ts';
 import { acceptLater } from '../../src/node/late-acceptor.ts';
 import type { AcceptedStream, IncomingStream, StreamAcceptor } from '../../src/ports/stream.ts';
+import { MemoryCall } from '../api/memory-call.ts';
 
 const stream: AcceptedStream = { creditBytes: 1, send() {}, release() {}, close() {} };
 const incomingFrom = (peer: string): IncomingStream => {
@@ -35,4 +36,14 @@ test('events that arrive before the handlers are loaded reach the handlers in or
   accept(incomingFrom('c'), stream).onCredit();
   expect(events.slice(4)).toEqual(['a message 3', 'c credit']);
   expect(loads).toBe(1);
+});
+
+test('a client cannot fill the memory with empty messages while the handlers are loaded', () => {
+  const accept = acceptLater(
+    () => new Promise(() => {}),
+    (fault) => expect.unreachable(String(fault)),
+  );
+  const call = new MemoryCall(accept);
+  for (let count = 0; count < 20_000 && call.status === undefined; count += 1) call.message(new Uint8Array(0));
+  expect(call.status?.name).toBe('resource-exhausted');
 });

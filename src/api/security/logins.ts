@@ -38,6 +38,8 @@ const checkMs = 1000;
  * limit for each client address.
  */
 const earlyMessageLimits = { connectionBytesMax: 16 * 1024 * 1024, listenerBytesMax: 64 * 1024 * 1024 };
+/** Memory that a stored message needs in addition to its bytes. Flow control does not limit empty messages. */
+const messageOverheadBytes = 512;
 
 export class Logins {
   readonly #options: LoginsOptions;
@@ -149,23 +151,21 @@ export class Logins {
     const budget = this.#earlyMessages;
     const early = new EarlyEvents();
     let storedBytes = 0;
-    let hasRoom = true;
-    let isChecked = false;
-    const onChecked = (checked: Result<Login, ApiProblem>): void => {
-      isChecked = true;
+    let isDecided = false;
+    const decide = (checked: Result<Login, ApiProblem>): void => {
+      if (isDecided) return;
+      isDecided = true;
       budget.release(host, storedBytes);
-      early.passTo(openIfValid(checked.ok && !hasRoom ? refused(tooManyEarlyBytes) : checked, stream, open));
+      early.passTo(openIfValid(checked, stream, open));
     };
-    checking.then(onChecked).catch(this.#options.onBug);
+    checking.then(decide).catch(this.#options.onBug);
     return {
       onMessage(ownedMessage) {
-        const { length } = ownedMessage;
-        if (!isChecked && hasRoom) {
-          storedBytes += length;
-          hasRoom = budget.reserve(host, length);
-        }
-        if (isChecked || hasRoom) early.onMessage(ownedMessage);
-        else stream.release(length);
+        early.onMessage(ownedMessage);
+        if (isDecided) return;
+        const bytes = ownedMessage.length + messageOverheadBytes;
+        storedBytes += bytes;
+        if (!budget.reserve(host, bytes)) decide(refused(tooManyEarlyBytes));
       },
       onCredit: () => early.onCredit(),
       onEnd: () => early.onEnd(),
@@ -227,6 +227,6 @@ const noKeys: ApiProblem = {
 
 const tooManyEarlyBytes: ApiProblem = {
   error: 'limit-reached',
-  message: 'too many large requests wait until this node has checked their passwords; retry',
+  message: 'too many requests wait until this node has checked their passwords; retry',
   retryAfterMs: 100,
 };
