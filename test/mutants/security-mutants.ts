@@ -707,4 +707,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/node/late-acceptor.test.ts'],
     breaks: /empty messages while the handlers are loaded/,
   },
+  {
+    id: 'SEC114',
+    bug: 'an anonymous client can start the slow search for a similar method name',
+    file: 'src/adapters/http/json-api.ts',
+    find: "identity?.type === 'anonymous' ? '' : suggestion",
+    replace: 'suggestion',
+    tests: ['test/adapters/http/json-api.test.ts'],
+    breaks: /does not search for a similar method name/,
+  },
 ];

@@ -156,14 +156,16 @@ export class JsonApi {
     return stream.start(accept);
   }
 
-  #findMethod({ request, method: name }: HttpCall): Result<JsonMethod, HttpProblem> {
+  #findMethod({ request, method: name, identity }: HttpCall): Result<JsonMethod, HttpProblem> {
     const { headers } = request;
     const originProblem = this.#findOriginProblem(request);
     if (originProblem !== undefined)
       return refused({ httpStatus: 403, status: statusOf('permission-denied', originProblem) });
     const method = this.#methods.get(name);
     if (method === undefined) {
-      const message = `the API has no method ${quoted(name)}${suggestion(shortened(name), this.#methods.keys())}`;
+      // The search for a similar name takes milliseconds, so anonymous clients could use it to block the node.
+      const nearest = identity?.type === 'anonymous' ? '' : suggestion(shortened(name), this.#methods.keys());
+      const message = `the API has no method ${quoted(name)}${nearest}`;
       return refused({ httpStatus: 404, status: statusOf('unimplemented', message) });
     }
     if (request.method !== 'POST') {

@@ -357,3 +357,11 @@ test('the node closes a connection with many pipelined requests', async () => {
   await new Promise((resolve) => socket.once('close', resolve));
   expect(acceptedReads).toBe(0);
 });
+
+test('the node does not search for a similar method name for an anonymous client', async () => {
+  const authority = makeTestAuthority();
+  listener.close();
+  await listen({}, { tls: { ...authority.node(1), clientCa: authority.cert }, publicPaths: [], mayRead: () => false });
+  const { json } = await client.call('RecordService/Publsh', {});
+  expect(json.message).toBe('the API has no method "odradek.v1.RecordService/Publsh"');
+});
