@@ -51,6 +51,8 @@ const loginMsMax = 10_000;
 const anonymousPart = 4;
 /** Maximum size of a request before the login. */
 const loginBytesMax = 16_384;
+/** Maximum number of requests before the login. A login needs at most five requests. */
+const loginRequestsMax = 16;
 
 export function acceptKafka(node: KafkaContext): StreamAcceptor {
   const monotonicMs = (): number => node.clock.monotonicMs();
@@ -96,6 +98,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
    * or if the listener has no TLS.
    */
   readonly #loginTimer: Timer | undefined;
+  #requestsBeforeLogin = 0;
   /** Requests that are not started yet. */
   readonly #waiting = new RingQueue<OpenRequest>(requestsOpenMax);
   /** Started requests without a sent response, in the order of their arrival. */
@@ -166,6 +169,9 @@ class KafkaConnection implements StreamHandlers, OpenStream {
         'login',
         `a request before the login has ${ownedMessage.length} bytes; the maximum is ${loginBytesMax}`,
       );
+    if (this.#isAnonymous) this.#requestsBeforeLogin += 1;
+    if (this.#requestsBeforeLogin > loginRequestsMax)
+      return this.#failRequest('login', `the client has not logged in after ${loginRequestsMax} requests`);
     const start = readRequestStart(ownedMessage);
     if (start === undefined)
       return this.#failRequest('header', `a request of ${ownedMessage.length} bytes has no header`);

@@ -778,3 +778,11 @@ test('the audit log contains aborted transactions', async () => {
   expect((await callAs(admin, 'TransactionService/AbortTransaction', { transactionalId })).status).toBe('ok');
   expect(countChanges()).toBe(before + 1);
 });
+
+test('a connection ends if its client sends many requests without a login', async () => {
+  const client = connectAs(anonymous);
+  const sendHandshake = () => send(client, saslHandshakeApi, 1, { mechanism: 'PLAIN' });
+  for (let count = 0; count < 16; count += 1) expect(await sendHandshake()).toMatchObject({ errorCode: 0 });
+  expect(await sendHandshake()).toBeUndefined();
+  expect(client.status).toBeDefined();
+});

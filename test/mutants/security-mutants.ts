@@ -716,4 +716,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/adapters/http/json-api.test.ts'],
     breaks: /does not search for a similar method name/,
   },
+  {
+    id: 'SEC115',
+    bug: 'a Kafka client can send any number of requests without a login',
+    file: 'src/kafka/connection.ts',
+    find: 'if (this.#isAnonymous) this.#requestsBeforeLogin += 1;',
+    replace: '',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /sends many requests without a login/,
+  },
 ];
