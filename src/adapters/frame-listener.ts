@@ -315,6 +315,10 @@ class FrameStream implements AcceptedStream, Closable {
     this.#socket.resume();
   }
 
+  setLoginBytesMax(bytesMax: number): void {
+    this.#reader.frameBytesMax = Math.min(bytesMax, this.#parts.frameBytesMax);
+  }
+
   cutOff(status = clientTooSlow): void {
     this.#ownEnd ??= status;
     this.#inflow.stop();
@@ -352,10 +356,11 @@ class FrameStream implements AcceptedStream, Closable {
   #readNext(): void {
     const frame = this.#reader.next();
     if (frame === 'too-large') {
-      const { refusedBytes } = this.#reader;
+      const { refusedBytes, frameBytesMax: max } = this.#reader;
       const wrongPort = wrongPortText(refusedBytes);
       if (wrongPort !== undefined) return this.#refuse('wrong-port', wrongPort);
-      const sizes = `${refusedBytes} bytes, and the limit is ${this.#parts.frameBytesMax} (limits.connection_memory)`;
+      const limit = max < this.#parts.frameBytesMax ? 'before the login' : '(limits.connection_memory)';
+      const sizes = `${refusedBytes} bytes, and the limit is ${max} ${limit}`;
       return this.#refuse(
         'too-large',
         `the length of a message is ${sizes}; check that the client uses the Kafka protocol`,
@@ -440,7 +445,7 @@ const frameMemoryMin = 64 * 1024;
 const frameMemoryFactor = 4;
 
 export class FrameReader {
-  readonly #frameBytesMax: number;
+  frameBytesMax: number;
   #chunk = noBytes;
   #at = 0;
   #prefixBytes = 0;
@@ -450,7 +455,7 @@ export class FrameReader {
   #filledBytes = 0;
 
   constructor(frameBytesMax: number) {
-    this.#frameBytesMax = frameBytesMax;
+    this.frameBytesMax = frameBytesMax;
   }
 
   /** Length of a frame that `next` has rejected because it is too large. */
@@ -475,7 +480,7 @@ export class FrameReader {
       this.#at += 1;
       this.#frameBytes = this.#frameBytes * 256 + byte;
     }
-    if (this.#frameBytes > this.#frameBytesMax) return 'too-large';
+    if (this.#frameBytes > this.frameBytesMax) return 'too-large';
     const missingBytes = this.#frameBytes - this.#filledBytes;
     const isComplete = this.#chunk.length - this.#at >= missingBytes;
     const end = isComplete ? this.#at + missingBytes : this.#chunk.length;

@@ -133,6 +133,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     this.#login = new ConnectionLogin({ incoming, logins: node.logins, connectAs, onInvalid });
     this.#refusal = incoming.identity && this.#connectAs(incoming.identity);
     if (!this.#isAnonymous) return;
+    stream.setLoginBytesMax?.(loginBytesMax);
     this.#loginTimer = node.clock.callAfterMs(loginMsMax, () => this.#closeIfAnonymous());
     const [oldest] = node.anonymous.add(this);
     const isFull = node.anonymous.size > node.connectionsMax / anonymousPart;
@@ -152,6 +153,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     if (!connected.ok) return connected.problem.message;
     quotas.disconnect({ identity: this.#connectedAs, peer });
     if (identity.type !== 'anonymous') this.#node.anonymous.delete(this);
+    if (identity.type !== 'anonymous') this.#stream.setLoginBytesMax?.(Infinity);
     this.#connectedAs = identity;
     return undefined;
   }

@@ -57,6 +57,12 @@ export interface AcceptedStream extends SharedHalf {
   send(borrowedParts: OwnedParts): void;
   /** Delivers all sent messages, and then closes the stream. */
   close(status: Status): void;
+  /**
+   * Lowers the maximum size of received messages for a client that has not logged in; `Infinity` removes this limit. The
+   * stream closes as soon as the length of a larger message arrives. Only streams that store incomplete frames
+   * (`listenFrames`) have this method, so the handler must also check the size of complete messages.
+   */
+  setLoginBytesMax?(bytesMax: number): void;
 }
 
 export interface StreamOptions {

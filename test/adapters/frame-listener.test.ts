@@ -90,3 +90,31 @@ test('a listener names the wrong port if a client uses another protocol', async 
   expect(await reasonFor(grpcListener.endpoint, kafkaRequest)).toMatch(/Kafka clients use the port of kafka.listen/);
   await grpcListener.close(100);
 });
+
+test('before the login, a connection ends as soon as the length of a large frame arrives', async () => {
+  const loginRequest = Buffer.of(0, 0, 0, 1, 7);
+  const largeFrame = Buffer.concat([Buffer.of(0, 0, 0, 101), Buffer.alloc(101)]);
+  const events: unknown[] = [];
+  const listener = new FrameListener(conformanceNetworkOptions, (_incoming, stream) => {
+    stream.setLoginBytesMax?.(100);
+    return {
+      onMessage({ length }) {
+        events.push(length);
+        stream.setLoginBytesMax?.(Infinity);
+      },
+      onCredit() {},
+      onEnd() {},
+      onClose: ({ message }) => void events.push(message),
+    };
+  });
+  await listener.listen('127.0.0.1:0');
+  const open = () => connect(hostAndPort(listener.endpoint)).on('error', () => {});
+  const anonymous = open().end(largeFrame.subarray(0, 4)).resume();
+  await vi.waitUntil(() => events.length > 0, 10_000);
+  expect(events.splice(0)).toEqual([expect.stringContaining('101 bytes, and the limit is 100 before the login')]);
+  const user = open().end(Buffer.concat([loginRequest, largeFrame]));
+  await vi.waitUntil(() => events.length >= 2, 10_000);
+  expect(events).toEqual([1, 101]);
+  for (const socket of [anonymous, user]) socket.destroy();
+  await listener.close(100);
+});

@@ -786,3 +786,29 @@ test('a connection ends if its client sends many requests without a login', asyn
   expect(await sendHandshake()).toBeUndefined();
   expect(client.status).toBeDefined();
 });
+
+test('the listener stores only small frames of a client until the client has logged in', async () => {
+  const clock = new ManualClock();
+  const accept = acceptKafka({
+    connectionsMax: 8,
+    quotas: new UserQuotas(clock),
+    metadata: { find: () => ok({ image: emptyImage }) },
+    log: { streams: new OpenStreams() },
+    calls: { ended() {} },
+    clock,
+    eventLog: silentLog,
+    logins: { acceptsTokens: true, checkToken: () => ok({ user: 'alice' }), beginSession: () => () => {} },
+  } as unknown as KafkaContext);
+  const limits: number[] = [];
+  const setLoginBytesMax = (bytesMax: number) => void limits.push(bytesMax);
+  const call = new MemoryCall((incoming, stream) => accept(incoming, { ...stream, setLoginBytesMax }), {
+    identity: anonymous,
+  });
+  expect(limits).toEqual([16_384]);
+  const header = { version: 1, correlationId: 1, clientId: 'test' };
+  const authBytes = Buffer.from('n,,\u0001auth=Bearer alice\u0001\u0001');
+  call.message(Buffer.concat(encodeRequest(saslHandshakeApi, header, { mechanism: 'OAUTHBEARER' })));
+  call.message(Buffer.concat(encodeRequest(saslAuthenticateApi, header, { authBytes })));
+  await expect.poll(() => call.sent).toHaveLength(2);
+  expect(limits).toEqual([16_384, Infinity]);
+});

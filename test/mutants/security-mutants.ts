@@ -725,4 +725,22 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/kafka/access.test.ts'],
     breaks: /sends many requests without a login/,
   },
+  {
+    id: 'SEC116',
+    bug: 'the listener stores large incomplete frames of clients that have not logged in',
+    file: 'src/adapters/frame-listener.ts',
+    find: 'Math.min(bytesMax, this.#parts.frameBytesMax)',
+    replace: 'Math.max(bytesMax, this.#parts.frameBytesMax)',
+    tests: ['test/adapters/frame-listener.test.ts'],
+    breaks: /as soon as the length of a large frame arrives/,
+  },
+  {
+    id: 'SEC117',
+    bug: 'a Kafka client cannot send large requests after its login',
+    file: 'src/kafka/connection.ts',
+    find: 'this.#stream.setLoginBytesMax?.(Infinity);',
+    replace: 'this.#stream.setLoginBytesMax?.(loginBytesMax);',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /stores only small frames of a client/,
+  },
 ];
