@@ -16,7 +16,7 @@ import type { StreamAcceptor } from '../../src/ports/stream.ts';
 import type { TokenVerifier } from '../../src/ports/token-verifier.ts';
 import type { MetadataQuorum } from '../../src/quorum/metadata-quorum.ts';
 import { silentLog } from '../conformance/stream-grpc-fixture.ts';
-import { ManualClock, MemoryCall } from './memory-call.ts';
+import { ManualClock, MemoryCall, RecordedEvents } from './memory-call.ts';
 
 test('an attacker cannot try more passwords with other IPv6 addresses of the same network', () => {
   const limit = new GuessLimit(new ManualClock());
@@ -112,6 +112,32 @@ test('a stopping node does not reject a correct password as wrong', async () => 
   isStopping = true;
   for (const peer of ['10.0.0.1:5000', '10.0.0.1:6000'])
     expect(await errorOf(passwords, 'correct horse', peer)).toBe('node-stopping');
+});
+
+test('a password that changes during its check gives no access', async () => {
+  let metadata = await metadataWith({ alice: 'correct horse' });
+  const changed = await metadataWith({ alice: 'another horse' });
+  const derive: PasswordHash['derive'] = (hash, options) => {
+    metadata = changed;
+    return functions.derive(hash, options);
+  };
+  const passwords = passwordsWith({ functions: { ...functions, derive }, metadata: { find: () => metadata.find() } });
+  expect(await errorOf(passwords, 'correct horse', '10.0.0.1:5000')).toBe('authentication-failed');
+});
+
+test('the audit log contains one login for each address and credential', async () => {
+  let metadata = await metadataWith({ alice: 'correct horse' });
+  const log = new RecordedEvents();
+  const passwords = passwordsWith({ metadata: { find: () => metadata.find() }, audit: new AuditLog(log, () => 0) });
+  const loginsAfter = async (peer: string) => {
+    expect(await errorOf(passwords, 'correct horse', peer)).toBeUndefined();
+    return log.events.length;
+  };
+  expect(await loginsAfter('10.0.0.1:5000')).toBe(1);
+  expect(await loginsAfter('10.0.0.1:6000')).toBe(1);
+  expect(await loginsAfter('10.0.0.2:5000')).toBe(2);
+  metadata = await metadataWith({ alice: 'correct horse' });
+  expect(await loginsAfter('10.0.0.2:5000')).toBe(3);
 });
 
 test('a revoked user cannot log in, and its open connections end', async () => {

@@ -341,6 +341,13 @@ async function authenticate(client: CallerStream, message: string): Promise<{ er
 
 /** Logs in as RFC 5802 describes. Returns the error code, and whether the broker has proved that it knows the password. */
 async function scram(client: CallerStream, mechanism: string, user: string, password: string) {
+  const finish = await beginScram(client, { mechanism, user, password });
+  return finish();
+}
+
+/** Sends the first message of a SCRAM login, and returns a function that sends the second message. */
+async function beginScram(client: CallerStream, login: Record<'mechanism' | 'user' | 'password', string>) {
+  const { mechanism, user, password } = login;
   const [hash, length] = mechanism === 'SCRAM-SHA-256' ? (['sha256', 32] as const) : (['sha512', 64] as const);
   await send(client, saslHandshakeApi, 1, { mechanism });
   const bare = `n=${user},r=abc`;
@@ -352,9 +359,11 @@ async function scram(client: CallerStream, mechanism: string, user: string, pass
   const messages = `${bare},${first.text},c=biws,r=${nonce}`;
   const signature = hmac(createHash(hash).update(clientKey).digest(), messages);
   const proof = Buffer.from(clientKey.map((byte, at) => byte ^ (signature[at] ?? 0))).toString('base64');
-  const { errorCode, text } = await authenticate(client, `c=biws,r=${nonce},p=${proof}`);
-  const isProved = text === `v=${hmac(hmac(salted, 'Server Key'), messages).toString('base64')}`;
-  return { errorCode, isProved };
+  return async () => {
+    const { errorCode, text } = await authenticate(client, `c=biws,r=${nonce},p=${proof}`);
+    const isProved = text === `v=${hmac(hmac(salted, 'Server Key'), messages).toString('base64')}`;
+    return { errorCode, isProved };
+  };
 }
 
 const allTopics = {
@@ -382,6 +391,14 @@ test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'])(
     }
   },
 );
+
+test('a SCRAM login fails if the password has changed since its first message', async () => {
+  await setPassword('grace', 'correct horse');
+  const login = { mechanism: 'SCRAM-SHA-256', user: 'grace', password: 'correct horse' };
+  const finish = await beginScram(connectAs(anonymous), login);
+  await setPassword('grace', 'another horse');
+  expect(await finish()).toEqual({ errorCode: 58, isProved: false });
+});
 
 test('a client logs in with PLAIN, and its connection ends when its password is deleted', async () => {
   await setPassword('dave', 'correct horse');

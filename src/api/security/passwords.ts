@@ -58,6 +58,8 @@ export class Passwords {
   readonly #checked = new Map<string, CheckedLogin>();
   /** The hash of the last correct login of each connection. The keys have the form `address:port`. */
   readonly #connections = new Map<string, string>();
+  /** The addresses and credentials whose logins are already in the audit log. */
+  readonly #audited = new Set<string>();
   /** Pauses after each check of a password, so that wrong passwords cannot use a whole processor. */
   readonly #limiter: ComputationLimiter;
   readonly #guesses: GuessLimit;
@@ -98,6 +100,7 @@ export class Passwords {
     if (this.#guesses.isReached(hostOfPeer(peer), user)) return refused(tooManyGuesses);
     if (isCorrect) {
       this.#rememberConnection(peer, key);
+      this.#auditOnce(checked.credential, peer);
       return ok(this.#loginWith(checked.credential));
     }
     // If a client repeats the same wrong password, the node counts it only once, because a program may repeat an
@@ -132,9 +135,17 @@ export class Passwords {
       audit.onFailedLogin(peer, user);
       return refused(wrongPassword);
     }
-    this.#rememberConnection(peer, key);
-    audit.onLogin({ identity: { type: 'client', name: user }, peer }, 'password');
-    return ok(this.#loginWith(credential));
+    // If the password has changed during the check, `#findResult` ignores the stored result.
+    return this.#findResult(login, peer) ?? this.#verify(login, peer);
+  }
+
+  /** Writes a login to the audit log, once for each address and credential. */
+  #auditOnce({ user, storedKey }: ScramCredential, peer: string): void {
+    const key = `${hostOfPeer(peer)} ${user} ${Buffer.from(storedKey).toString('base64')}`;
+    if (this.#audited.has(key)) return;
+    if (this.#audited.size >= rememberedMax) this.#audited.clear();
+    this.#audited.add(key);
+    this.#options.audit.onLogin({ identity: { type: 'client', name: user }, peer }, 'password');
   }
 
   #loginWith(credential: ScramCredential): Login {
@@ -157,7 +168,8 @@ export class Passwords {
     const host = hostOfPeer(peer);
     if (this.#guesses.isReached(host, user)) return refused(tooManyGuesses);
     const finished = exchange.finish(message);
-    if (finished === undefined) {
+    // The password can change between the two messages of the client.
+    if (finished === undefined || !this.#isCurrent(finished.credential)) {
       const metadata = this.#options.metadata.find();
       if (!metadata.ok) return metadata;
       this.#guesses.onWrongPassword(host, user);
