@@ -1,6 +1,7 @@
 /**
  * The login of a Kafka connection with SASL: SCRAM, PLAIN or OAUTHBEARER (RFC 7628). Clients can log in only over TLS.
- * A client with a certificate is already logged in. A client can log in again on the same connection (KIP-368).
+ * A client with a certificate is already logged in. A client can log in again on the same connection (KIP-368), but only
+ * as the same user.
  */
 import type { Logins } from '../api/security/logins.ts';
 import type { Login } from '../api/security/passwords.ts';
@@ -43,6 +44,8 @@ interface LoginOptions {
 export class ConnectionLogin {
   readonly #options: LoginOptions;
   #identity: Identity | undefined;
+  /** The user of the first login with SASL. */
+  #user: string | undefined;
   #mechanism: typeof plain | typeof oauthBearer | ScramExchange | undefined;
   #endSession: () => void = () => {};
   #isClosed = false;
@@ -120,6 +123,9 @@ export class ConnectionLogin {
   #succeed(logins: Logins, login: Login, message = ''): Result<SaslReply, string | undefined> {
     // The login has no effect if the client has closed the connection while the node checked the password.
     if (this.#isClosed) return this.#fail(undefined);
+    this.#user ??= login.user;
+    if (login.user !== this.#user)
+      return this.#fail(`the connection belongs to the user ${this.#user}; open a new connection for ${login.user}`);
     const identity = { type: 'client', name: login.user } as const;
     const refusal = this.#options.connectAs(identity);
     if (refusal !== undefined) return this.#fail(refusal);

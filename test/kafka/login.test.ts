@@ -60,6 +60,13 @@ test('a client logs in again before its token expires, and its connection ends w
   expect(isClosed).toBe(true);
 });
 
+test('a client cannot log in again as another user', async () => {
+  await logIn('n,,\u0001auth=Bearer alice-11\u0001\u0001');
+  expect(await logIn('n,,\u0001auth=Bearer bob-11\u0001\u0001')).toMatch(/belongs to the user alice/);
+  expect(login.identity).toEqual({ type: 'client', name: 'alice' });
+  expect(isClosed).toBe(true);
+});
+
 test('a login of a closed connection opens no session', async () => {
   login.end();
   expect(await logIn('n,,\u0001auth=Bearer alice-11\u0001\u0001')).toBeUndefined();

@@ -770,4 +770,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/api/logins.test.ts'],
     breaks: /one login for each address and credential/,
   },
+  {
+    id: 'SEC121',
+    bug: 'a repeated login can change the user of a Kafka connection',
+    file: 'src/kafka/login.ts',
+    find: 'this.#user ??= login.user;',
+    replace: 'this.#user = login.user;',
+    tests: ['test/kafka/login.test.ts'],
+    breaks: /cannot log in again as another user/,
+  },
 ];
