@@ -255,9 +255,13 @@ function peerOf({ remoteAddress, remotePort }: Socket): string | undefined {
   return remoteAddress === undefined ? undefined : `${remoteAddress}:${remotePort}`;
 }
 
-/** Sessions cannot be resumed, because a resumed session would skip the check of the client's certificate. */
+/**
+ * Sessions cannot be resumed, because a resumed session would skip the check of the client's certificate. Clients cannot
+ * renegotiate, because the limits for handshakes apply only to the first handshake of a connection.
+ */
 function contextOptions({ key, cert, clientCa }: ListenerTls): SecureContextOptions {
-  return { ...pemOptions({ key, cert, ca: clientCa }), secureOptions: constants.SSL_OP_NO_TICKET };
+  const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION;
+  return { ...pemOptions({ key, cert, ca: clientCa }), secureOptions };
 }
 
 interface PemFiles {

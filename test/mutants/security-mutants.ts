@@ -779,4 +779,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/kafka/login.test.ts'],
     breaks: /cannot log in again as another user/,
   },
+  {
+    id: 'SEC122',
+    bug: 'a client with TLS 1.2 can repeat the handshake without a limit',
+    file: 'src/adapters/tls.ts',
+    find: ' | constants.SSL_OP_NO_RENEGOTIATION',
+    replace: '',
+    tests: ['test/adapters/grpc/tls.test.ts'],
+    breaks: /cannot renegotiate/,
+  },
 ];

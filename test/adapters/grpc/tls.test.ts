@@ -322,6 +322,23 @@ test('clients that do not complete their TLS handshakes do not lock out other cl
   await once(client, 'secureConnect');
 });
 
+test('a client with TLS 1.2 cannot renegotiate', async () => {
+  const authority = makeTestAuthority();
+  const listenerTls = { ...authority.node(1), clientCa: authority.cert };
+  const network = grpcNetwork({ ...conformanceNetworkOptions, listenerTls });
+  const listener = await network.listenFrames({ endpoint: '127.0.0.1:0', accept: () => quiet });
+  cleanups.push(() => listener.close(0));
+  const ca = Buffer.from(authority.cert);
+  const client = connectTls({ ...hostAndPort(listener.endpoint), ca, maxVersion: 'TLSv1.2' }).resume();
+  cleanups.push(() => void client.destroy());
+  await once(client, 'secureConnect');
+  const outcome = await new Promise((resolve) => {
+    client.on('error', resolve);
+    setImmediate(() => client.renegotiate({}, resolve));
+  });
+  expect(outcome).toMatchObject({ code: 'ERR_SSL_NO_RENEGOTIATION' });
+});
+
 test('a host name with the text of an identity gives no identity', () => {
   const subjectAltName = 'DNS:"a, URI:odradek://admin/mallory, DNS:b", URI:odradek://admin/alice';
   expect(identityOfCertificate({ subjectAltName } as X509Certificate)).toEqual({ type: 'admin', name: 'alice' });
