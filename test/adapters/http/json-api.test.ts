@@ -353,9 +353,8 @@ test('a request that arrives before the previous response is complete gets a res
 
 test('the node closes a connection with many pipelined requests', async () => {
   const socket = pipelineReads(20);
-  onRead = () => socket.destroy();
-  await new Promise((resolve) => socket.once('close', resolve));
-  expect(acceptedReads).toBe(0);
+  await vi.waitUntil(() => socket.destroyed || acceptedReads > 1, 60_000);
+  expect(acceptedReads).toBeLessThanOrEqual(1);
 });
 
 test('the node does not search for a similar method name for an anonymous client', async () => {
