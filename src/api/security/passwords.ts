@@ -95,13 +95,12 @@ export class Passwords {
     const checked = this.#checked.get(key);
     const isCorrect = checked?.isCorrect === true && this.#isCurrent(checked.credential);
     const isOpen = this.#connections.get(peer) === key;
-    if (isCorrect && isOpen) return ok(this.#loginWith(checked.credential));
+    if (isCorrect && isOpen) return ok(this.#auditedLogin(checked.credential, peer));
     if (!isOpen) this.#connections.delete(peer);
     if (this.#guesses.isReached(hostOfPeer(peer), user)) return refused(tooManyGuesses);
     if (isCorrect) {
       this.#rememberConnection(peer, key);
-      this.#auditOnce(checked.credential, peer);
-      return ok(this.#loginWith(checked.credential));
+      return ok(this.#auditedLogin(checked.credential, peer));
     }
     // If a client repeats the same wrong password, the node counts it only once, because a program may repeat an
     // outdated password.
@@ -139,13 +138,16 @@ export class Passwords {
     return this.#findResult(login, peer) ?? this.#verify(login, peer);
   }
 
-  /** Writes a login to the audit log, once for each address and credential. */
-  #auditOnce({ user, storedKey }: ScramCredential, peer: string): void {
+  /** Returns the login, and writes it to the audit log once for each address and credential. */
+  #auditedLogin(credential: ScramCredential, peer: string): Login {
+    const { user, storedKey } = credential;
     const key = `${hostOfPeer(peer)} ${user} ${Buffer.from(storedKey).toString('base64')}`;
-    if (this.#audited.has(key)) return;
-    if (this.#audited.size >= rememberedMax) this.#audited.clear();
-    this.#audited.add(key);
-    this.#options.audit.onLogin({ identity: { type: 'client', name: user }, peer }, 'password');
+    if (!this.#audited.has(key)) {
+      if (this.#audited.size >= rememberedMax) this.#audited.clear();
+      this.#audited.add(key);
+      this.#options.audit.onLogin({ identity: { type: 'client', name: user }, peer }, 'password');
+    }
+    return this.#loginWith(credential);
   }
 
   #loginWith(credential: ScramCredential): Login {
