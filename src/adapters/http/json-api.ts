@@ -460,7 +460,10 @@ class JsonStream implements AcceptedStream, Closable {
     const frame = enveloped(0, reply);
     this.#outflow.sent(frame.length);
     unread.onSent(this, frame.length, performance.now());
-    response.write(frame, () => {
+    response.write(frame, (error) => {
+      // A failed write returns no credit. On Node.js 26, the handler could otherwise send in an endless loop, which
+      // prevents the event `close`.
+      if (error instanceof Error) return;
       unread.onRead(this, frame.length, performance.now());
       const creditIsBack = this.#outflow.written(frame.length);
       if (creditIsBack && !this.#isOver) this.#guarded((handlers) => handlers.onCredit());
