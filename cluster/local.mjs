@@ -44,6 +44,8 @@ const firstBroker = 11;
 const linesShownMax = 30;
 const stopMsMax = 15_000;
 const pageMsMax = 5_000;
+/** Time after which `status` reports that a running node does not answer. */
+const answerMsMax = 2_000;
 
 const node = (kind, id) => ({
   kind,
@@ -241,8 +243,8 @@ function pageUrl(api, name) {
   return `http://${host}:${Number(port) + 200}/${name}`;
 }
 
-async function fetchPage(api, name) {
-  const response = await fetch(pageUrl(api, name), { signal: AbortSignal.timeout(pageMsMax) });
+async function fetchPage(api, name, timeoutMs = pageMsMax) {
+  const response = await fetch(pageUrl(api, name), { signal: AbortSignal.timeout(timeoutMs) });
   return (await response.text()).trim();
 }
 
@@ -250,11 +252,20 @@ function odradek(words) {
   return spawnSync(process.execPath, [program, ...words], { encoding: 'utf8' });
 }
 
-function status() {
+/** Returns the endpoints of the nodes that do not answer. */
+async function findSilent(nodes) {
+  const pages = await Promise.allSettled(nodes.map(({ api }) => fetchPage(api, 'readyz', answerMsMax)));
+  return new Set(nodes.filter((_, at) => pages[at].status === 'rejected').map(({ api }) => api));
+}
+
+async function status() {
   const nodes = knownNodes();
   if (nodes.length === 0) fail('there is no cluster; start one with: make quorum');
   const running = known('voter').filter((each) => findProcess(each) !== undefined);
-  const run = (...words) => odradek(['-b', running.map(({ api }) => api).join(','), ...words]);
+  const silent = await findSilent(nodes);
+  // A command calls the nodes in this order. If the first node hangs, the command waits for it until the timeout.
+  const endpoints = running.map(({ api }) => api).sort((left, right) => silent.has(left) - silent.has(right));
+  const run = (...words) => odradek(['-b', endpoints.join(','), ...words]);
   const quorum = running.length === 0 ? undefined : run('-o', 'json', 'quorum', 'status');
   const { clusterId, leaderId, term } = quorum?.status === 0 ? JSON.parse(quorum.stdout) : {};
   const listed = quorum?.status === 0 ? run('-o', 'json', 'broker', 'list') : undefined;
@@ -270,7 +281,8 @@ function status() {
     if (pid === undefined && (isLeader || broker?.state === 'active')) undetected.push(name);
     if (pid === undefined) return [name, 'down', api, '-', '-', '-', '-'];
     const role = kind === 'broker' ? '-' : isLeader ? 'leader' : 'voter';
-    return [name, `pid ${pid}`, api, role, broker?.state, broker?.leaderCount, broker?.replicaCount];
+    const state = `pid ${pid}${silent.has(api) ? ' (no answer)' : ''}`;
+    return [name, state, api, role, broker?.state, broker?.leaderCount, broker?.replicaCount];
   });
   console.log(table([titles, ...rows]));
   if (running.length === 0) fail(`no voter is running; start the voters with: make ${startTarget()}`);

@@ -88,6 +88,22 @@ test('a closed output pipe causes no stack trace, and the nodes continue', async
   expect(stdout).toMatch(/^voter 1 .*\n$/);
 });
 
+test('the status comes from another node if the first node hangs', { timeout: 60_000 }, async () => {
+  const pid = Number(readFileSync(join(data, 'voter-1.pid'), 'utf8'));
+  process.kill(pid, 'SIGSTOP');
+  try {
+    await expect
+      .poll(async () => (await quorumFrom(2)).leaderId ?? 0, { timeout: 20_000, interval: 100 })
+      .toBeGreaterThan(1);
+    const { exitCode, stdout } = await local('status');
+    expect(exitCode).toBe(0);
+    expect(stdout).toMatch(/^voter 1 +pid \d+ \(no answer\) /m);
+    expect(stdout).toMatch(/^voter [23] .* leader /m);
+  } finally {
+    process.kill(pid, 'SIGCONT');
+  }
+});
+
 test('the status of nodes that do not respond is an error in readable text', { timeout: 30_000 }, async () => {
   const pids = [1, 2, 3].map((voter) => Number(readFileSync(join(data, `voter-${voter}.pid`), 'utf8')));
   for (const pid of pids) process.kill(pid, 'SIGSTOP');
