@@ -23,6 +23,7 @@ import {
 import { defaultReplicationFactor } from '../metadata/decide-topics.ts';
 import { groupsWithConfigs, type ConfigResource, type ConfigScope, type MetadataImage } from '../metadata/image.ts';
 import { kafkaConfigs, type KafkaConfig } from '../metadata/kafka-configs.ts';
+import { kafkaSpelling, largestInKafka, listOf, storedSpelling } from '../metadata/kafka-spelling.ts';
 import { automaticInSyncMin } from '../metadata/leader-election.ts';
 import { checkTopicName } from '../metadata/limits.ts';
 import type { NamedResource } from '../wire/api/configs.ts';
@@ -100,11 +101,6 @@ const fixedConfigs = new Map([
  * response to DescribeConfigs therefore does not contain these defaults as synonyms.
  */
 const defaultsInHours: ReadonlySet<string> = new Set(['retention.ms', 'segment.ms']);
-/** The values of `message.timestamp.type` in Odradek, and the names of these values in Kafka. */
-const timestampTypes = new Map([
-  ['create-time', 'CreateTime'],
-  ['log-append-time', 'LogAppendTime'],
-]);
 /**
  * The lowest values that Kafka allows for these configs. If Odradek does not support a value that Kafka allows, the
  * broker uses the nearest supported value.
@@ -114,14 +110,6 @@ const lowestInKafka = new Map([
   ['max.message.bytes', 0],
   ['segment.ms', 1],
 ]);
-/** The value of `cleanup.policy` that Kafka clients read and write as an empty list. */
-const noCleanup = 'none';
-/**
- * The value that Odradek stores instead of the largest 64-bit number, which means "no limit" in Kafka. A JavaScript
- * number cannot represent the largest 64-bit number exactly.
- */
-const largestHere = String(Number.MAX_SAFE_INTEGER);
-const largestInKafka = '9223372036854775807';
 
 type ConfigRow = ResponseOf<typeof describeConfigsApi>['results'][number]['configs'][number];
 type AlteredResource = RequestOf<typeof incrementalAlterConfigsApi>['resources'][number];
@@ -247,9 +235,7 @@ function valueInKafka(
   { name }: ConfigDefinition,
   value: string,
 ): string {
-  if (value === largestHere) return largestInKafka;
-  if (name === 'cleanup.policy' && value === noCleanup) return '';
-  if (value !== 'auto') return timestampTypes.get(value) ?? value;
+  if (value !== 'auto') return kafkaSpelling(name, value);
   if (name === throttledRate) return largestInKafka;
   // Kafka tools expect a number, so the response contains the current number instead of `auto`.
   const topic = resource.scope === 'topic' ? image.topics.get(resource.topicId) : undefined;
@@ -257,19 +243,13 @@ function valueInKafka(
   return String(name === 'min.insync.replicas' ? automaticInSyncMin(replicaCount) : replicaCount);
 }
 
-function valueFromKafka({ name, type }: ConfigDefinition, value: string): string {
-  const text = type.type === 'boolean' ? value.trim().toLowerCase() : value.trim();
-  if (name === 'cleanup.policy') return listOf(text.split(',')) || noCleanup;
+function valueFromKafka(definition: ConfigDefinition, value: string): string {
+  const { name, type } = definition;
+  const text = storedSpelling(definition, value);
   const number = /^\d{1,19}$/.test(text) ? Number(text) : Number.NaN;
-  if ('min' in type && number >= (lowestInKafka.get(name) ?? Infinity))
-    return String(Math.min(Math.max(number, type.min), type.max));
-  if (number > Number.MAX_SAFE_INTEGER) return largestHere;
-  return [...timestampTypes].find(([, named]) => named === text)?.[0] ?? text;
-}
-
-/** Joins the elements of a list config with commas, without spaces, empty elements and repeated elements. */
-function listOf(elements: readonly string[]): string {
-  return [...new Set(elements.map((element) => element.trim()))].filter((element) => element !== '').join(',');
+  return 'min' in type && number >= (lowestInKafka.get(name) ?? Infinity)
+    ? String(Math.min(Math.max(number, type.min), type.max))
+    : text;
 }
 
 function parseResource({ resourceType, resourceName }: AskedResource): Result<NamedResource, ApiProblem> {

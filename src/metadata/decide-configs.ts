@@ -31,6 +31,7 @@ import {
   type MetadataImage,
 } from './image.ts';
 import { kafkaConfigs } from './kafka-configs.ts';
+import { storedSpelling } from './kafka-spelling.ts';
 import { clearEligible } from './leader-election.ts';
 import { metadataLimits } from './limits.ts';
 import type { MetadataRecord } from './records.ts';
@@ -76,7 +77,7 @@ export function checkConfigChanges(
     if (kafkaConfig?.format.test(value ?? kafkaConfig.defaultValue) === false)
       return refused({ type: 'invalid-config', name, value: value ?? '', why: `of the type ${kafkaConfig.type}` });
     if (definition === undefined) continue;
-    const fits = value === undefined ? ok(undefined) : checkConfigValue(definition, value);
+    const fits = value === undefined ? ok(undefined) : checkConfigValue(definition, storedSpelling(definition, value));
     if (!fits.ok) return refused({ type: 'invalid-config', name, value: value ?? '', why: fits.problem });
   }
   return ok(undefined);
@@ -94,8 +95,14 @@ export function configRecords(
 ): readonly MetadataRecord[] {
   const own = configsSetOn(image, resource);
   return changes
+    .map(withStoredSpelling)
     .filter(({ name, value }) => own.get(name) !== value)
     .map(({ name, value }) => ({ type: 'config-set', resource, name, value }));
+}
+
+function withStoredSpelling({ name, value }: ConfigChange): ConfigChange {
+  const definition = findConfigDefinition(name);
+  return { name, value: definition === undefined || value === undefined ? value : storedSpelling(definition, value) };
 }
 
 /** Returns the records with the feature levels of a new cluster: the highest levels of the release that creates it. */

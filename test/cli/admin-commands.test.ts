@@ -48,6 +48,44 @@ describe('topic', () => {
     });
   });
 
+  test("create and alter accept Kafka's spelling of config values, and store the spelling of Odradek", async () => {
+    const cluster = await smallCluster();
+    const storedAfter = async (command: typeof alterTopic, ...config: string[]): Promise<unknown> => {
+      expect((await cluster.run((context) => command(context, 'carts', { config }))).failure).toBe(undefined);
+      const { stdout } = await cluster.run((context) => describeTopic(context, 'carts'), { output: 'json' });
+      return (JSON.parse(stdout) as { configs: unknown }).configs;
+    };
+    expect(await storedAfter(createTopic, 'message.timestamp.type=LogAppendTime')).toEqual({
+      'message.timestamp.type': 'log-append-time',
+    });
+    const changes = [
+      'message.timestamp.type=CreateTime',
+      'cleanup.policy=compact, delete',
+      'retention.ms=9223372036854775807',
+    ];
+    expect(await storedAfter(alterTopic, ...changes)).toEqual({
+      'message.timestamp.type': 'create-time',
+      'cleanup.policy': 'compact,delete',
+      'retention.ms': '9007199254740991',
+    });
+  });
+
+  test('create and alter print a note if min.insync.replicas is larger than the number of replicas', async () => {
+    const cluster = await smallCluster();
+    const noteOf = async (command: typeof alterTopic, options: Parameters<typeof alterTopic>[2]): Promise<string> => {
+      const { stderr, failure } = await cluster.run((context) => command(context, 'carts', options));
+      expect(failure).toBe(undefined);
+      return stderr;
+    };
+    expect(await noteOf(createTopic, { replicas: '3', config: ['min.insync.replicas=5'] })).toBe(
+      'min.insync.replicas is 5, but the topic has only 3 replicas, so the value 3 is in effect\n',
+    );
+    expect(await noteOf(alterTopic, { config: ['min.insync.replicas=4'] })).toContain('is 4, but');
+    expect(await noteOf(alterTopic, { config: ['min.insync.replicas=3'] })).toBe('');
+    expect(await noteOf(alterTopic, { replicas: '2', dryRun: true })).toContain('the value 2 is in effect');
+    expect(await noteOf(alterTopic, { replicas: '2', reset: ['min.insync.replicas'], dryRun: true })).toBe('');
+  });
+
   test('create without brokers fails with a conflict, and says what to do next', async () => {
     const cluster = new SimulatedCluster();
     await cluster.start();

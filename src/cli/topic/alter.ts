@@ -1,14 +1,14 @@
 /**
  * `odradek topic alter`: adds partitions to a topic, and changes its replication factor and configs.
  */
-import { updateTopicCommand } from '../../client/admin/topics.ts';
+import { updateTopicCommand, type UpdateTopicOptions } from '../../client/admin/topics.ts';
 import type { ConfigChange } from '../../metadata/commands.ts';
 import { printPlan } from '../cluster/move-plan.ts';
 import { callCluster, type CommandContext } from '../cluster-client.ts';
 import { usageError } from '../errors.ts';
 import { configsToSet, readAssignment, readOptionalCount, readOptionalNumber } from '../input.ts';
 import { counted, printDetails } from '../output.ts';
-import { notReady, readTopicConfig, withNearestTopic } from './topics.ts';
+import { inSyncMinConfig, notReady, readTopicConfig, warnLargeInSyncMin, withNearestTopic } from './topics.ts';
 
 interface AlterOptions {
   readonly partitions?: string;
@@ -53,4 +53,19 @@ export async function alterTopic(context: CommandContext, name: string, options:
     text: () =>
       `topic ${name} ${result}: ${counted(reply.partitionCount, 'partition')}${isReady || validateOnly ? '' : notReady}\n`,
   });
+  await checkInSyncMin(context, name, update);
+}
+
+async function checkInSyncMin(
+  context: CommandContext,
+  name: string,
+  { configs = {}, replicationFactor }: UpdateTopicOptions,
+): Promise<void> {
+  const changed = configs[inSyncMinConfig];
+  if (changed === null || (changed === undefined && replicationFactor === undefined)) return;
+  // The change has succeeded, so the command must not fail if it cannot read the topic.
+  const topic = await callCluster(context, ({ topics }) => topics.get(name)).catch(() => undefined);
+  const replicaCount = replicationFactor ?? topic?.partitions[0]?.replicas.length;
+  if (replicaCount !== undefined)
+    warnLargeInSyncMin(context, changed ?? topic?.configs.get(inSyncMinConfig), replicaCount);
 }

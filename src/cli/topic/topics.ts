@@ -239,7 +239,18 @@ export async function createTopic(context: CommandContext, name: string, options
     plain: { name, topicId, partitionCount, replicationFactor, created, isReady, metadataRevision: revision },
     text: () => `topic ${name} ${result}: ${size}${isReady || validateOnly ? '' : notReady}\n`,
   });
+  if (created || validateOnly) warnLargeInSyncMin(context, creation.configs[inSyncMinConfig], replicationFactor);
 }
+
+/** A write never needs more in-sync replicas than the partition has replicas, even if the config is larger. */
+export function warnLargeInSyncMin({ terminal }: CommandContext, inSyncMin: unknown, replicaCount: number): void {
+  if (Number(inSyncMin) > replicaCount)
+    terminal.err(
+      `${inSyncMinConfig} is ${Number(inSyncMin)}, but the topic has only ${counted(replicaCount, 'replica')}, so the value ${replicaCount} is in effect\n`,
+    );
+}
+
+export const inSyncMinConfig = 'min.insync.replicas';
 
 export const notReady = '; some partitions do not accept records yet';
 
