@@ -22,7 +22,7 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
       /^odradek check\b/.test(command) ? 'unknown' : exit;
     // Commander has already printed the help of a command group that the user typed without a command.
     if (error instanceof CommanderError && error.code === 'commander.help') return exitCodes[exitOf('usage')];
-    const failure = failureOf(error, command);
+    const failure = failureOf(error, command, words);
     if (failure === undefined) throw error;
     const exit = exitOf(failure.exit);
     // An error message of the API contains names of API fields. Only users of `odradek rpc` know these fields. For all
@@ -38,7 +38,16 @@ function wordsToParse(words: readonly string[]): string[] {
   return words.length === 1 && words[0] === '--version' ? ['version'] : [...words];
 }
 
-function failureOf(error: unknown, command: string): CliFailure | undefined {
+/** Hints for options of Kafka's command-line tools. */
+const kafkaOptionHints: ReadonlyMap<string, string> = new Map([
+  ['--from-beginning', 'instead of --from-beginning, use --from start, which is the default of `odradek consume`'],
+  [
+    '--bootstrap-server',
+    'instead of --bootstrap-server, use -b HOST:PORT with the gRPC port of a node, such as 7091, not the Kafka port',
+  ],
+]);
+
+function failureOf(error: unknown, command: string, words: readonly string[]): CliFailure | undefined {
   if (error instanceof CliError) return error.failure;
   if (!(error instanceof CommanderError)) return undefined;
   const message = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
@@ -50,7 +59,8 @@ function failureOf(error: unknown, command: string): CliFailure | undefined {
       message: message.replace(/ \(Did you mean .*\)$/, ''),
       hint: 'use --set SECTION.NAME=VALUE, such as --set api.listen=127.0.0.1:8081;\n`odradek config example` lists all settings',
     };
-  return { exit: 'usage', message, hint: `${command} --help lists the commands and options` };
+  const hints = words.flatMap((word) => kafkaOptionHints.get(word.replace(/=.*/, '')) ?? []);
+  return { exit: 'usage', message, hint: [...hints, `${command} --help lists the commands and options`].join(';\n') };
 }
 
 /** Returns, for example, `odradek topic create`. */

@@ -99,6 +99,13 @@ test('a context names a cluster; the first context is active, and command option
   expect(await odradek('context', 'add', 'x', 'nonsense')).toMatchObject({ code: 2 });
 });
 
+test("an option of Kafka's tools is rejected with the option that replaces it", async () => {
+  await expectError(['consume', 'orders', '--from-beginning'], 2, 'use --from start');
+  const hint = 'use -b HOST:PORT with the gRPC port';
+  await expectError(['--bootstrap-server', 'a:9092', 'topic', 'list'], 2, hint);
+  await expectError(['consume', 'orders', '--from-beginning', '--bootstrap-server=a:9092'], 2, hint);
+});
+
 test('the version is also an option, as in other programs', async () => {
   expect(await odradek('--version')).toEqual(await odradek('version'));
 });
