@@ -13,6 +13,7 @@ const callerNames: Readonly<Record<string, CallerNames>> = {
   allow_downgrade: { command: '`odradek cluster features downgrade`', library: 'allowDowngrade' },
   'call ResetOffsets with force=true': { command: 'use --force', library: 'set force: true' },
   CreateTopic: { command: '`odradek topic create`', library: 'topics.create()' },
+  DeleteGroup: { command: '`odradek group delete`', library: 'groups.delete()' },
   DrainBroker: { command: '`odradek broker drain`', library: 'cluster.drainBroker()' },
   GetQuorum: { command: '`odradek quorum status`', library: 'cluster.quorum()' },
   GetTopic: { command: '`odradek topic describe`', library: 'topics.get()' },

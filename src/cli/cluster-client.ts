@@ -218,15 +218,14 @@ function unreachable(why: string, { brokers, isClusterNamed, brokersFrom, tls }:
       hint: 'add --ca FILE; each node has the CA certificate of its cluster in the file security/ca.crt',
     };
   const origin = brokersFrom === undefined ? [] : [`this address comes from ${brokersFrom}`];
-  const port = wrongPortHint(why);
   const credentials = 'if the node requires TLS, add --cert FILE, or --user NAME and --ca FILE';
+  const port = wrongPortHint(why, tls === undefined ? credentials : undefined);
   const start = isOnThisMachine(brokers)
     ? 'start a node with `odradek dev`, `make quorum` or `odradek server`'
     : 'start the node on its host with `systemctl start odradek` or `odradek server`';
   const hints = [
     ...origin,
-    ...(port !== '' && tls === undefined ? [credentials] : []),
-    ...(port === '' ? [] : [port]),
+    ...(port === '' ? [] : port.split('; ')),
     `${start},\nor name another node with -b HOST:PORT or ODRADEK_BROKERS`,
   ];
   return { ...known, message: `no node answers at ${brokers.join(', ')} (${why})`, hint: hints.join(';\n') };

@@ -101,9 +101,9 @@ export function describeValue(value: unknown): string {
  * connection but requires TLS or does not use HTTP/2, the gRPC library reports only that the connection failed, or a
  * protocol error.
  */
-export function wrongPortHint(reason: string): string {
+export function wrongPortHint(reason: string, tlsHint = 'or the node may require TLS'): string {
   return /^Failed to connect|Protocol error/.test(reason)
-    ? 'the node may require TLS, or this port may be for Kafka clients, such as 9092, or for browsers, such as 7291; use the API port of the node, such as 7091'
+    ? `this port may be for Kafka clients, such as 9092, or for browsers, such as 7291; use the API port of the node, such as 7091; ${tlsHint}`
     : '';
 }
 

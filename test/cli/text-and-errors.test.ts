@@ -59,6 +59,20 @@ test('a timeout tells whether the change may have taken effect, and names `make 
   expect(hintFor(7081, false, '10.0.0.1')).not.toContain('`make quorum`');
 });
 
+test('a port without gRPC gets a hint that names the Kafka port first, and TLS once', () => {
+  const options = readCommonOptions({ output: 'table', brokers: 'localhost:9092' });
+  const error = new OdradekError({ code: 'cannot-connect', message: '', facts: { reason: 'Protocol error' } });
+  const { hint = '' } = failureOf(error, options);
+  expect(hint).toMatch(/^this port may be for Kafka clients/);
+  expect(hint.match(/TLS/g)).toHaveLength(1);
+});
+
+test('the error for the deletion of __groups names the command that deletes a group', () => {
+  expect(withOptionNames({ exit: 'usage', message: 'delete single groups with DeleteGroup' }).message).toBe(
+    'delete single groups with `odradek group delete`',
+  );
+});
+
 test('an error message names command options, not library options or request fields', () => {
   const failure = {
     exit: 'failed',
