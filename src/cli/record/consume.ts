@@ -66,6 +66,7 @@ export async function consumeRecords(context: CommandContext, topic: string, opt
   const isFollowing = options.follow === true;
   if (isFollowing && context.options.output === 'json')
     throw usageError('--follow does not work with -o json, which prints one array', 'use -o ndjson');
+  const endMs = context.clock.monotonicMs() + outageMsMaxOf(context, isFollowing);
   const { partitionCount, wasMissing } = await waitForTopic(context, topic, { isFollowing });
   // The topic was created after the start of this command, so all its records are new records.
   if (wasMissing && offsetRange.from.type === 'end') offsetRange = { ...offsetRange, from: { type: 'start' } };
@@ -75,8 +76,12 @@ export async function consumeRecords(context: CommandContext, topic: string, opt
     const findRanges = (found: readonly PartitionOffsets[]): Promise<readonly PartitionRange[]> =>
       Promise.all(found.map((each) => findPartitionRange(offsets, each, { offsetRange, isFollowing })));
     const partitions = onlyPartition === undefined ? [...new Array(partitionCount).keys()] : [onlyPartition];
-    const outageMsMax = outageMsMaxOf(context, isFollowing);
-    const { found, unavailable } = await findOffsets(context, offsets, { topic, partitions, isFollowing });
+    const { found, unavailable, leftMs } = await findOffsets(context, offsets, {
+      topic,
+      partitions,
+      isFollowing,
+      endMs,
+    });
     const ranges = await findRanges(found);
     const printer = await recordPrinter(context.terminal, context.options.output);
     const recordCount = ranges.reduce((sum, { next, until }) => sum + until - next, 0);
@@ -86,7 +91,7 @@ export async function consumeRecords(context: CommandContext, topic: string, opt
     for (const range of ranges) await topicPrinter.print([range], 'end');
     if (isFollowing) await topicPrinter.print(ranges, undefined);
     if (unavailable.length > 0 && topicPrinter.remaining > 0) {
-      const late = await offsets.get(topic, { partitions: unavailable, timeoutMs: outageMsMax });
+      const late = await offsets.get(topic, { partitions: unavailable, timeoutMs: leftMs });
       for (const range of await findRanges(late)) await topicPrinter.print([range], 'end');
     }
     printer.end();
@@ -98,7 +103,19 @@ interface OffsetSearch {
   readonly topic: string;
   readonly partitions: readonly number[];
   readonly isFollowing: boolean;
+  /** Time at which `--timeout` expires. All waits since the start of the command count towards this timeout. */
+  readonly endMs: number;
 }
+
+interface FoundOffsets {
+  readonly found: readonly PartitionOffsets[];
+  readonly unavailable: readonly number[];
+  /** Time for which the command can still wait for the unavailable partitions. */
+  readonly leftMs: number;
+}
+
+/** A working broker gets this time for its answer, even if earlier waits have used the whole timeout. */
+const answerMsMin = 500;
 
 /**
  * Returns the offsets of the partitions whose brokers answer. The command prints the records of these partitions first,
@@ -107,23 +124,24 @@ interface OffsetSearch {
 async function findOffsets(
   context: CommandContext,
   offsets: AdminOffsets,
-  { topic, partitions, isFollowing }: OffsetSearch,
-): Promise<{ readonly found: readonly PartitionOffsets[]; readonly unavailable: readonly number[] }> {
-  const limitMs = outageMsMaxOf(context, isFollowing);
+  { topic, partitions, isFollowing, endMs }: OffsetSearch,
+): Promise<FoundOffsets> {
+  const timeLeftMs = (): number => Math.max(answerMsMin, Math.ceil(endMs - context.clock.monotonicMs()));
   if (isFollowing || partitions.length === 1)
-    return { found: await offsets.get(topic, { partitions, timeoutMs: limitMs }), unavailable: [] };
-  const timeoutMs = Math.min(context.options.timeoutMs, limitMs);
+    return { found: await offsets.get(topic, { partitions, timeoutMs: timeLeftMs() }), unavailable: [], leftMs: 0 };
+  const timeoutMs = Math.min(context.options.timeoutMs, Math.max(answerMsMin, Math.ceil(timeLeftMs() / 2)));
   const results = await Promise.allSettled(
     partitions.map((partition) => offsets.get(topic, { partitions: [partition], timeoutMs })),
   );
   const found = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
   const unavailable = partitions.filter((_, at) => results[at]?.status === 'rejected');
+  const leftMs = timeLeftMs();
   if (unavailable.length > 0)
     context.terminal.err(
       `these partitions of ${topic} are not available: ${unavailable.join(', ')}\n` +
-        `  the command first prints the other partitions, and then waits up to ${limitMs / 1000}s for these partitions (--timeout)\n`,
+        `  the command first prints the other partitions, and then waits up to ${Math.round(leftMs / 1000)}s for these partitions (--timeout)\n`,
     );
-  return { found, unavailable };
+  return { found, unavailable, leftMs };
 }
 
 const topicCheckMs = 500;
@@ -206,11 +224,13 @@ async function findPartitionRange(
     return (await offsets.at({ topic, partition }, new Date(position.timestampMs))) ?? end;
   };
   const next = await find(from);
-  if (next < start || next > end)
+  if (next < start || next > end) {
+    const contents = start === end ? 'is empty' : `has only the offsets from ${start} to ${end - 1}`;
     throw usageError(
-      `--from is ${next}, but partition ${partition} has only the offsets from ${start} to ${end}`,
+      `--from is ${next}, but partition ${partition} ${contents}; its next record gets the offset ${end}`,
       positionHint,
     );
+  }
   const hasLastOffset = until !== undefined && until.type !== 'time';
   // Without `--follow`, the command ignores records that are written after its start.
   const endOfRange = isFollowing ? Number.POSITIVE_INFINITY : end;
@@ -253,7 +273,7 @@ class TopicPrinter {
   async print(ranges: readonly PartitionRange[], until: 'end' | undefined): Promise<void> {
     const open = new Map(ranges.filter(isOpen).map((range) => [range.partition, range]));
     if (open.size === 0 || this.remaining === 0) return;
-    const { client, topic, context, toPrint } = this.#options;
+    const { client, topic, context, printer, toPrint } = this.#options;
     const warn = ({ message }: Error): void => context.terminal.err(`${message}\n`);
     const positions = [...open.values()].map(({ partition, next }) => ({ topic, partition, offset: next }));
     const consumer = client.consumer({
@@ -268,7 +288,7 @@ class TopicPrinter {
     });
     try {
       for await (const records of consumer.batches()) {
-        for (const record of records) this.#printRecord(open, record);
+        printer.print(records.filter((record) => this.#accept(open, record)));
         await context.terminal.drain();
         this.#progress?.show(this.#printed, toPrint === Infinity ? undefined : this.#printed / toPrint);
         if (open.size === 0 || this.remaining === 0) return;
@@ -279,20 +299,18 @@ class TopicPrinter {
     }
   }
 
-  #printRecord(open: Map<number, PartitionRange>, record: ConsumedRecord): void {
-    const { partition, offset, timestampMs } = record;
+  /** Advances the range of the record's partition. Returns true if the command must print the record. */
+  #accept(open: Map<number, PartitionRange>, { partition, offset, timestampMs }: ConsumedRecord): boolean {
     const range = open.get(partition);
-    if (range === undefined || this.remaining === 0) return;
+    if (range === undefined || this.remaining === 0) return false;
     const isEarly = timestampMs < range.fromMs;
-    if (offset >= range.until || (!isEarly && timestampMs >= range.untilMs)) range.until = range.next;
-    else {
-      range.next = offset + 1;
-      if (!isEarly) {
-        this.#options.printer.print(record);
-        this.#printed += 1;
-      }
-    }
+    const isLate = offset >= range.until || (!isEarly && timestampMs >= range.untilMs);
+    if (isLate) range.until = range.next;
+    else range.next = offset + 1;
     if (!isOpen(range)) open.delete(partition);
+    if (isEarly || isLate) return false;
+    this.#printed += 1;
+    return true;
   }
 }
 
@@ -349,7 +367,7 @@ export async function consumeAsGroup(
           // before it requests the next record.
           const record = await consumer.next();
           if (record === undefined) break;
-          printer.print(record);
+          printer.print([record]);
           await terminal.drain();
           remaining -= 1;
         }

@@ -106,43 +106,54 @@ function parseHeader(header: unknown): NewHeader | undefined {
 }
 
 export interface RecordPrinter {
-  print(record: PrintedRecord): void;
+  /** Prints the records with one write, because a write for each record would take most of the time of the command. */
+  print(records: readonly PrintedRecord[]): void;
   /** The caller must call `end` after the last record. */
   end(): void;
 }
 
 export async function recordPrinter(terminal: Terminal, output: OutputFormat): Promise<RecordPrinter> {
   if (output === 'json') return jsonArrayPrinter(terminal);
+  if (output === 'table') return { print: (records) => terminal.out(valueLines(records)), end() {} };
   const asYaml = output === 'yaml' ? await yamlPrinter() : asJson;
   const textOf = output === 'yaml' ? (record: PrintedRecord) => asYaml([plainRecord(record)]) : texts[output];
   return {
-    print: (record) => terminal.out(textOf(record)),
+    print: (records) => terminal.out(records.map(textOf).join('')),
     end() {},
   };
 }
 
-const lineFeed = Buffer.from('\n');
+/** Returns the bytes of the values unchanged, because another program may read the output. */
+function valueLines(records: readonly PrintedRecord[]): Buffer {
+  const values = records.map(({ valueBytes }) => valueBytes ?? Buffer.of());
+  const size = values.reduce((sum, { length }) => sum + length + 1, 0);
+  const lines = Buffer.alloc(size, '\n');
+  let at = 0;
+  for (const value of values) {
+    lines.set(value, at);
+    at += value.length + 1;
+  }
+  return lines;
+}
 
-const texts: Readonly<Record<Exclude<OutputFormat, 'json' | 'yaml'>, (record: PrintedRecord) => string | Uint8Array>> =
-  {
-    // This format prints the bytes of the value unchanged, because another program may read the output.
-    table: ({ valueBytes }) => Buffer.concat([valueBytes ?? Buffer.of(), lineFeed]),
-    wide(record) {
-      const { partition, offset, timestampMs, key, value, headers } = plainRecord(record);
-      const text = value === null ? '(tombstone)' : fieldText(value);
-      const columns = [`${partition}:${offset}`, new Date(timestampMs).toISOString(), fieldText(key), text];
-      return `${[...columns, ...headers.map((header) => `${header.name}=${fieldText(header.value)}`)].join('\t')}\n`;
-    },
-    ndjson: (record) => asJson(plainRecord(record)),
-    name: ({ partition, offset }) => `${partition}:${offset}\n`,
-  };
+const texts: Readonly<Record<Exclude<OutputFormat, 'table' | 'json' | 'yaml'>, (record: PrintedRecord) => string>> = {
+  wide(record) {
+    const { partition, offset, timestampMs, key, value, headers } = plainRecord(record);
+    const text = value === null ? '(tombstone)' : fieldText(value);
+    const columns = [`${partition}:${offset}`, new Date(timestampMs).toISOString(), fieldText(key), text];
+    return `${[...columns, ...headers.map((header) => `${header.name}=${fieldText(header.value)}`)].join('\t')}\n`;
+  },
+  ndjson: (record) => asJson(plainRecord(record)),
+  name: ({ partition, offset }) => `${partition}:${offset}\n`,
+};
 
 /** Prints the records as one JSON array, and does not keep them in memory. */
 function jsonArrayPrinter(terminal: Terminal): RecordPrinter {
   let separator = '[';
   return {
-    print(record) {
-      terminal.out(separator + asJson(plainRecord(record)).trimEnd());
+    print(records) {
+      if (records.length === 0) return;
+      terminal.out(separator + records.map((record) => asJson(plainRecord(record)).trimEnd()).join(','));
       separator = ',';
     },
     end: () => terminal.out(separator === '[' ? '[]\n' : ']\n'),

@@ -48,7 +48,11 @@ function lineParser(options: RecordOptions, clock: Clock): LineParser {
       keySeparator === undefined
         ? { key, value: tombstone ? null : line }
         : splitLine(line, { lineNumber, separator: keySeparator });
-    return { record: { ...fields, timestampMs: clock.wallMs(), headers }, partition: undefined };
+    // A spread of `fields` would be several times slower, and this function runs for each line.
+    return {
+      record: { key: fields.key, value: fields.value, timestampMs: clock.wallMs(), headers },
+      partition: undefined,
+    };
   };
 }
 
@@ -100,8 +104,12 @@ export async function produceRecords(context: CommandContext, topic: string, opt
   if (onlyPartition !== undefined) checkPartition('--partition', onlyPartition, partitionCount);
   const recordOf = (line: string | Buffer, lineNumber: number): RecordToSend => {
     const { record, partition } = parseLine(line, lineNumber);
-    if (!keepPartitions || partition === undefined) return { ...record, partition: onlyPartition };
-    return { ...record, partition: checkPartition(`the partition of line ${lineNumber}`, partition, partitionCount) };
+    const { key, value, timestampMs, headers } = record;
+    const chosen =
+      keepPartitions && partition !== undefined
+        ? checkPartition(`the partition of line ${lineNumber}`, partition, partitionCount)
+        : onlyPartition;
+    return { key, value, timestampMs, headers, partition: chosen };
   };
   const { terminal } = context;
   await withClient(

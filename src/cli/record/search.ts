@@ -60,7 +60,7 @@ export async function searchRecords(
       terminal.err(`partition ${each.partition}, offsets ${each.firstOffset} to ${each.lastOffset}: ${each.message}\n`);
     for (const record of records) {
       found += 1;
-      if (found <= limitOrAll) printer.print(printedRecord(record));
+      if (found <= limitOrAll) printer.print([printedRecord(record)]);
     }
     progress.showText(
       `searched ${searchedOffsets} of ${totalOffsets} offsets, found ${Math.min(found, limitOrAll)} records`,

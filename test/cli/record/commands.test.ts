@@ -2,7 +2,7 @@
  * Tests commands that write and read records, with complete simulated nodes.
  */
 import { createHash } from 'node:crypto';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Identity } from '../../../src/base/identity.ts';
 import { nodeId } from '../../../src/base/ids.ts';
 import { CliError } from '../../../src/cli/errors.ts';
@@ -111,7 +111,7 @@ test('impossible requests are rejected with what to do next', async () => {
     await failureOf((context) => consumeRecords(context, 'orders', { from: 'start', partition: '9' })),
   ).toMatchObject({ message: '--partition is 9, but the topic has only the partitions 0 to 0' });
   expect(await failureOf((context) => consumeRecords(context, 'orders', { from: '7' }))).toMatchObject({
-    message: '--from is 7, but partition 0 has only the offsets from 0 to 0',
+    message: '--from is 7, but partition 0 is empty; its next record gets the offset 0',
   });
   expect(await failureOf(write, ['fine', 'x'.repeat(1024 * 1024), 'late'])).toMatchObject({
     message: expect.stringContaining('the topic allows 1048576 (max.message.bytes)') as string,
@@ -299,6 +299,43 @@ test('without a leader of the quorum, commands show the metadata and the records
       message: expect.stringContaining('could not find the offsets of parts before the timeout: n2:7081') as string,
     },
   });
+});
+
+test('consume ends at its timeout if two of three nodes are down', async () => {
+  const odradek = await startRecordCommands(23, '3');
+  for (const node of odradek.cluster.nodes.slice(1)) node.crash();
+  await odradek.cluster.run(3_000);
+  for (const timeoutMs of [5_000, 10_000]) {
+    let elapsedMs = 0;
+    const consume = async ({ options, ...context }: CommandContext): Promise<void> => {
+      const startMs = context.clock.monotonicMs();
+      await read({ ...context, options: { ...options, timeoutMs, progressTimeoutMs: timeoutMs } }).finally(() => {
+        elapsedMs = context.clock.monotonicMs() - startMs;
+      });
+    };
+    expect((await odradek.run(consume, { forMs: 60_000 })).failure).toBeInstanceOf(CliError);
+    expect(Math.round(elapsedMs / 1000)).toBe(timeoutMs / 1000);
+  }
+});
+
+test('an offset after the end of a partition is rejected with the offsets of the first and the last record', async () => {
+  const odradek = await startRecordCommands(25, '1');
+  await odradek.run(write, { lines: ['a', 'b', 'c'] });
+  expect((await odradek.run((context) => consumeRecords(context, 'orders', { from: '7' }))).failure).toMatchObject({
+    message: '--from is 7, but partition 0 has only the offsets from 0 to 2; its next record gets the offset 3',
+  });
+});
+
+test('consume prints many records with one write', async () => {
+  const odradek = await startRecordCommands(26, '1');
+  const lines = Array.from({ length: 100 }, (_, at) => `line ${at}`);
+  await odradek.run(write, { lines });
+  const { out, failure } = await odradek.run(async (context) => {
+    const writes = vi.spyOn(context.terminal, 'out');
+    await read(context);
+    expect(writes.mock.calls.length).toBeLessThan(10);
+  });
+  expect({ out, failure }).toEqual({ out: lines, failure: undefined });
 });
 
 test('brokers that are not voters also show their metadata while the quorum has no leader', async () => {
