@@ -54,7 +54,7 @@ describe('a topic is created', () => {
     stage.fence(3);
     expect(stage.request(createTopic('a', { partitionCount: 2 }))).toMatchObject({ replicationFactor: 3 });
     const partitions = [0, 1].map((number) => stage.partition('a', number));
-    expect(partitions.map(({ inSync }) => inSync.toSorted())).toEqual([brokers(1, 2), brokers(1, 2)]);
+    for (const { inSync } of partitions) expect(new Set(inSync)).toEqual(new Set([1, 2]));
     expect(new Set(partitions.map(({ leader }) => leader))).toEqual(new Set([1, 2]));
   });
 
