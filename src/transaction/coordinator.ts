@@ -214,8 +214,9 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
     const { producerId, producerEpoch, phase } = known;
     if (current !== undefined) {
       // The response to the first attempt of this request was lost.
-      if (hasReplaced(known, current)) return ok({ type: 'producer', producerId, producerEpoch });
-      if (current.producerId !== producerId || current.producerEpoch !== producerEpoch)
+      const isRetry = hasReplaced(known, current);
+      if (isRetry && producerEpoch <= producerEpochMax) return ok({ type: 'producer', producerId, producerEpoch });
+      if (!isRetry && (current.producerId !== producerId || current.producerEpoch !== producerEpoch))
         return refused({ type: 'producer-fenced', producerEpoch });
     }
     if (phase === 'ongoing') this.#abort(transactionalId, known, moment, current === undefined);
@@ -350,7 +351,9 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
     const known = this.#producers.get(command.transactionalId);
     if (known?.producerId !== command.producerId) return refused({ type: 'unknown-producer' });
     const { producerEpoch } = known;
-    return producerEpoch === command.producerEpoch ? ok(known) : refused({ type: 'producer-fenced', producerEpoch });
+    // In an epoch above the maximum, the next marker would need an epoch that a batch cannot contain.
+    const isCurrent = producerEpoch === command.producerEpoch && producerEpoch <= producerEpochMax;
+    return isCurrent ? ok(known) : refused({ type: 'producer-fenced', producerEpoch });
   }
 
   #check(command: CheckTransaction, moment: EventTime): Pick<CheckedTransaction, 'state' | 'transaction'> {

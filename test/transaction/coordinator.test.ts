@@ -145,6 +145,22 @@ test('a producer that has used all epochs gets a new id at the end of its transa
   expect(stage.endAndRenew(32_766, 'commit')).toEqual(renewed);
 });
 
+test('no producer can use the epoch that is reserved for markers, because the next marker would be invalid', () => {
+  const stage = new TestTransactions();
+  stage.init('app');
+  const last = stage.log[0];
+  if (last?.type !== 'producer' || last.value === undefined) throw new Error('the log begins with the producer');
+  stage.log.push({ ...last, value: { ...last.value, producerEpoch: 32_766 } });
+  stage.replaceCoordinator();
+  stage.add('app', 32_766, [0]);
+  stage.endAndRenew(32_766, 'abort');
+  expect(stage.applyOutcome()).toMatchObject({ producerEpoch: 32_767 });
+  expect(stage.add('app', 32_767, [0])).toMatchObject(refusedAs('producer-fenced'));
+  expect(stage.checkAndAdd(32_767, partitionOf(0))).toBe('none');
+  expect(stage.endAndRenew(32_767, 'abort')).toMatchObject(refusedAs('producer-fenced'));
+  expect(stage.init('app', { epoch: 32_766 })).toMatchObject({ answer: { producerEpoch: 0 } });
+});
+
 test('T9: the coordinator aborts a transaction after its timeout, also if the coordinator has changed', () => {
   const stage = new TestTransactions();
   stage.init('app', undefined, 10_000);
