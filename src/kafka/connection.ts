@@ -36,6 +36,7 @@ import {
   type ServedApi,
 } from './handler.ts';
 import { ConnectionLogin } from './login.ts';
+import { produceApi } from './messages/data.ts';
 
 /**
  * Maximum number of requests without a response on one connection. Flow control also limits the total size of these
@@ -53,6 +54,8 @@ const anonymousPart = 4;
 const loginBytesMax = 16_384;
 /** Maximum number of requests before the login. A login needs at most five requests. */
 const loginRequestsMax = 16;
+/** A waiting produce request checks the quota again after this time, because an administrator can raise the quota. */
+const quotaCheckMsMax = 1000;
 
 export function acceptKafka(node: KafkaContext): StreamAcceptor {
   const monotonicMs = (): number => node.clock.monotonicMs();
@@ -254,10 +257,24 @@ class KafkaConnection implements StreamHandlers, OpenStream {
       const [first] = this.#started;
       if (first !== undefined && !(first.served.isConcurrent && next.served.isConcurrent)) return;
       if (!next.served.isConcurrent && !this.#takeTurn()) return;
+      const waitMs = next.served.api.key === produceApi.key ? this.#produceWaitMs() : undefined;
+      if (waitMs !== undefined) return this.#throttle(waitMs);
       this.#waiting.shift();
       this.#started.add(next);
       this.#start(next);
     }
+  }
+
+  /**
+   * Returns the time for which produce requests must wait if the user is far above its quota. The node must not reject
+   * these requests, because producers without acknowledgements would lose their records.
+   */
+  #produceWaitMs(): number | undefined {
+    const { identity } = this.#login;
+    const metadata = identity?.type === 'client' && !this.#isNodeStopping ? this.#node.metadata.find() : undefined;
+    if (metadata?.ok !== true) return undefined;
+    const waitMs = this.#node.quotas.findProblem({ identity }, metadata.value.image, 'produce')?.retryAfterMs;
+    return waitMs && Math.min(waitMs, quotaCheckMsMax);
   }
 
   /**

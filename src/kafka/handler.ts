@@ -3,7 +3,7 @@
  * response.
  */
 import type { LeaderClient } from '../api/log/leader-client.ts';
-import type { Transfer, TransferQuotas, UserQuotas } from '../api/log/quotas.ts';
+import type { Transfer, TransferDirection, TransferQuotas, UserQuotas } from '../api/log/quotas.ts';
 import type { LogServiceContext } from '../api/log/requests.ts';
 import type { MetadataClient } from '../api/metadata/client.ts';
 import type { Logins } from '../api/security/logins.ts';
@@ -85,7 +85,14 @@ export class RequestThrottle implements TransferQuotas {
     this.delayMs = Math.max(this.delayMs, this.#quotas.requestDelayMs(context, image));
   }
 
-  findProblem: TransferQuotas['findProblem'] = (...question) => this.#quotas.findProblem(...question);
+  /** Produce requests never get an error, because the connection delays them before they start. */
+  findProblem(
+    requester: Pick<RequestContext, 'identity'>,
+    image: Pick<MetadataImage, 'quotas'>,
+    direction: TransferDirection,
+  ) {
+    return direction === 'produce' ? undefined : this.#quotas.findProblem(requester, image, direction);
+  }
 
   charge(requester: Pick<RequestContext, 'identity'>, image: Pick<MetadataImage, 'quotas'>, transfer: Transfer) {
     this.delayMs = Math.max(this.delayMs, this.#quotas.transferDelayMs(requester, image, transfer));

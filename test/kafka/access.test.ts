@@ -435,7 +435,7 @@ test('a client that has sent many wrong passwords must wait, but the clients of 
   expect(await login('erin', 'correct horse')).toBe(0);
 });
 
-async function setQuota(quota: Omit<Quota, 'produceBytesPerSecond' | 'fetchBytesPerSecond'>): Promise<void> {
+async function setQuota(quota: Partial<Quota> & Pick<Quota, 'user'>): Promise<void> {
   caller = admin;
   const codecs = [setQuotaRequestCodec, setQuotaResponseCodec] as const;
   const all = { produceBytesPerSecond: undefined, fetchBytesPerSecond: undefined, ...quota };
@@ -828,4 +828,28 @@ test('the listener stores only small frames of a client until the client has log
   call.message(Buffer.concat(encodeRequest(saslAuthenticateApi, header, { authBytes })));
   await expect.poll(() => call.sent).toHaveLength(2);
   expect(limits).toEqual([16_384, Infinity]);
+});
+
+test('a producer that is far above its quota waits, also on a new connection, and gets no error', async () => {
+  await changeAcls('write topic', 'added');
+  await setQuota({ user: 'alice', produceBytesPerSecond: 1024 });
+  const produceOnNewConnection = async () => {
+    const client = connectAs(alice);
+    const records = Uint8Array.from(testBatch('x'.repeat(30_000)).ownedBytes);
+    const topicData = [{ name: 'orders', topicId: noTopicId, partitionData: [{ index: 0, records }] }];
+    const request = { transactionalId: null, acks: 1, timeoutMs: 1000, topicData };
+    const beganMs = cluster.simulation.world.nowMs;
+    client.stream.send(encodeRequest(produceApi, { version: 12, correlationId: 1, clientId: 'test' }, request));
+    await cluster.run(30_000, () => client.messages.length > 0);
+    const response = decodeResponse(produceApi, 12, client.messages[0] ?? new Uint8Array(0));
+    client.stream.reset();
+    return {
+      errorCodes: errorCodesIn(response),
+      seconds: Math.round((cluster.simulation.world.nowMs - beganMs) / 1000),
+    };
+  };
+  expect(await produceOnNewConnection()).toEqual({ errorCodes: [0], seconds: 0 });
+  expect(await produceOnNewConnection()).toEqual({ errorCodes: [0], seconds: 18 });
+  await setQuota({ user: 'alice' });
+  await changeAcls('write topic', 'removed');
 });

@@ -788,4 +788,22 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/adapters/grpc/tls.test.ts'],
     breaks: /cannot renegotiate/,
   },
+  {
+    id: 'SEC96',
+    bug: 'a Kafka producer avoids its quota with new connections',
+    file: 'src/kafka/connection.ts',
+    find: 'if (waitMs !== undefined) return this.#throttle(waitMs);',
+    replace: '',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /far above its quota waits/,
+  },
+  {
+    id: 'SEC97',
+    bug: 'a producer in the reserved epoch causes a marker that followers reject',
+    file: 'src/transaction/coordinator.ts',
+    find: 'command.producerEpoch && producerEpoch <= producerEpochMax;',
+    replace: 'command.producerEpoch;',
+    tests: ['test/transaction/coordinator.test.ts'],
+    breaks: /reserved for markers/,
+  },
 ];
