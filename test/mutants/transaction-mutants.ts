@@ -384,4 +384,16 @@ export const transactionMutants: readonly Mutant[] = [
     tests: ['test/client/transaction-outcome.test.ts'],
     breaks: /a transaction waits until the delayed batch/,
   },
+  {
+    id: 'X120',
+    bug: 'the client commits the records and offsets of a transaction although its function has thrown an error',
+    file: 'src/client/transaction.ts',
+    find: 'for (const { onFailed } of transaction.end()) onFailed(Promise.resolve());',
+    replace:
+      "await this.#commit({ ...transaction, offsets: transaction.end() }, new Deadline(this.#client.clock, options, 'commit'));",
+    // Each number is still copied exactly once, so only the history shows this bug in the simulation.
+    tests: [],
+    scenario: 'transactions',
+    breaks: /the history of the transactions has no violation[^]*aborted-read/,
+  },
 ];

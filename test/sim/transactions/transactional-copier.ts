@@ -23,6 +23,7 @@ import type { SimulatedRandom } from '../../../src/simulation/random.ts';
 import { noTopicId, type KafkaTestClient } from '../../kafka/kafka-client.ts';
 import { KafkaConnections } from '../client/kafka-programs.ts';
 import { topic } from '../client/sending-client.ts';
+import type { HistoryProcess, Outcome, TransactionHistory } from './transaction-history.ts';
 
 export interface CopierWorld {
   /** The group of the program, which is also its transactional id. */
@@ -32,6 +33,7 @@ export interface CopierWorld {
   readonly partitionCount: number;
   readonly random: SimulatedRandom;
   readonly nowMs: () => number;
+  readonly history: TransactionHistory;
   readonly count: (what: string) => void;
   /** False if the program should write no more numbers. */
   readonly mayContinue: () => boolean;
@@ -63,6 +65,7 @@ const fenced = new Set([47, 90]);
 export class TransactionalCopier {
   readonly #world: CopierWorld;
   readonly #ports: ProcessPorts;
+  readonly #process: HistoryProcess;
   readonly #connections: KafkaConnections;
   readonly #coordinators = new Map<Coordinator, KafkaTestClient>();
   readonly #encoder = new BatchEncoder({ batchBytesTarget: 16_384, batchBytesMax: 65_536 });
@@ -70,6 +73,7 @@ export class TransactionalCopier {
   constructor(world: CopierWorld, ports: ProcessPorts) {
     this.#world = world;
     this.#ports = ports;
+    this.#process = world.history.addProcess();
     this.#connections = new KafkaConnections(ports);
   }
 
@@ -97,25 +101,46 @@ export class TransactionalCopier {
 
   /** Returns the position after the transaction. */
   async #copy(producer: Producer, position: number): Promise<number> {
-    const { random, partitionCount, count } = this.#world;
+    const { name, random, partitionCount, history, count } = this.#world;
     const next = position + random.integerBetween(1, 5);
+    const values = Array.from({ length: next - position }, (_, at) => history.uniqueValue(position + at));
     const partitions = Array.from({ length: partitionCount }, (_, partition) => partition);
+    const end = this.#process.beginTransaction([
+      ...partitions.flatMap((partition) =>
+        values.map((value) => ({ f: 'send' as const, topic, partition, key: name, value })),
+      ),
+      // The program polls no records, but two committed transactions must not have the same range of offsets.
+      { f: 'commit', group: name, topic, partition: this.#world.partition, from: position, offset: next },
+    ]);
+    // The transaction cannot take effect before the program requests the commit.
+    let outcome: Outcome = 'aborted';
+    try {
+      if (producer.version === 1) await this.#addPartitions(producer, partitions);
+      await Promise.all(partitions.map((partition) => this.#produce(producer, partition, values)));
+      await this.#commitOffset(producer, next);
+      const committed = random.chance(0.8);
+      if (committed) outcome = 'unknown';
+      await this.#endTransaction(producer, committed);
+      if (committed) outcome = 'committed';
+    } finally {
+      end(outcome);
+      if (outcome === 'unknown') count('unknown outcome');
+    }
+    count(outcome);
+    return outcome === 'committed' ? next : position;
+  }
+
+  async #endTransaction(producer: Producer, committed: boolean): Promise<void> {
     const identity = { producerId: producer.id, producerEpoch: producer.epoch };
-    if (producer.version === 1) await this.#addPartitions(producer, partitions);
-    await Promise.all(partitions.map((partition) => this.#produce(producer, partition, position, next)));
-    await this.#commitOffset(producer, next);
-    const committed = random.chance(0.8);
     const request = { transactionalId: this.#world.name, committed, ...identity };
     this.#sendCopyLater(producer, 'transaction', (client) => client.call(endTxnApi, 5, request));
     const ended = await this.#call('transaction', endTxnApi, producer.version === 1 ? 3 : 5, request);
     if (producer.version === 2) {
       producer.id = ended.producerId;
       producer.epoch = ended.producerEpoch;
-      producer.sequences = partitions.map(() => 0);
-      count('new epoch after a transaction');
+      producer.sequences = producer.sequences.map(() => 0);
+      this.#world.count('new epoch after a transaction');
     }
-    count(committed ? 'committed' : 'aborted');
-    return committed ? next : position;
   }
 
   async #init(): Promise<Producer> {
@@ -178,14 +203,14 @@ export class TransactionalCopier {
     });
   }
 
-  /** Sends the numbers from `position` up to `next` in two batches, without waiting for the first response. */
-  async #produce(producer: Producer, partition: number, position: number, next: number): Promise<void> {
-    const middle = this.#world.random.integerBetween(position + 1, next);
-    const ranges = [[position, middle] as const, [middle, next] as const].filter(([from, to]) => from < to);
+  /** Sends the values in two batches, without waiting for the first response. */
+  async #produce(producer: Producer, partition: number, values: readonly string[]): Promise<void> {
+    const middle = this.#world.random.integerBetween(1, values.length);
+    const ranges = [[0, middle] as const, [middle, values.length] as const].filter(([from, to]) => from < to);
     const sequence = producer.sequences[partition] ?? 0;
     const produceVersion = producer.version === 1 ? 9 : 12;
-    const batches = ranges.map(([from, to]) => this.#encode(producer, sequence + from - position, from, to));
-    producer.sequences[partition] = sequence + next - position;
+    const batches = ranges.map(([from, to]) => this.#encode(producer, sequence + from, values.slice(from, to)));
+    producer.sequences[partition] = sequence + values.length;
     for (let attempts = 0; attempts < attemptsMax; attempts += 1) {
       const client = await this.#connections.toLeader(partition);
       if (client?.canSend === true) {
@@ -232,10 +257,9 @@ export class TransactionalCopier {
     void sendCopy();
   }
 
-  #encode(producer: Producer, baseSequence: number, from: number, to: number): Uint8Array {
+  #encode(producer: Producer, baseSequence: number, values: readonly string[]): Uint8Array {
     const timestampMs = 1_700_000_000_000 + Math.floor(this.#world.nowMs());
-    for (let number = from; number < to; number += 1)
-      this.#encoder.append({ key: this.#world.name, value: String(number), timestampMs });
+    for (const value of values) this.#encoder.append({ key: this.#world.name, value, timestampMs });
     const identity = { id: producerId(producer.id), epoch: producer.epoch, baseSequence };
     return this.#encoder.finishOwned({ producer: identity, isTransactional: true });
   }

@@ -3,14 +3,16 @@
  * transaction writes the same numbers to all partitions, and commits an offset. Some programs use the Kafka protocol, and
  * others use `client.transaction` of the client library.
  *
- * A reader of committed records must get each number once and in order, in every partition (T1).
+ * A reader of committed records must get each number once and in order, in every partition (T1). At the end of a run,
+ * the history checker also compares the records that the reader got with the outcomes that the programs got.
  *
  * In some runs, retention or compaction deletes records. Retention can overtake the reader, which then continues at the
  * log start offset. In a compacted topic, the reader reads all records again and again. Compaction may delete numbers, but
  * not the last number of a program (T10).
  *
  * In other runs, an operator starts an unclean election during a commit. Records can then be lost, but every transaction
- * must still end in time (T9).
+ * must still end in time (T9). These runs check neither the numbers nor the history: the election can lose a part of a
+ * transaction, change its outcome, and give an offset to a second record.
  */
 import { errorCodes } from '../../../src/base/errors.ts';
 import { offset, type Offset } from '../../../src/base/positions.ts';
@@ -24,21 +26,19 @@ import type { ProcessPorts } from '../../../src/simulation/process.ts';
 import type { SimulatedRandom } from '../../../src/simulation/random.ts';
 import type { Finding, Scenario, ScenarioRun } from '../../../src/simulation/scenario.ts';
 import type { Simulation } from '../../../src/simulation/simulation.ts';
+import type { LocatedValue } from '../../../src/testing/history/history.ts';
 import { noTopicId } from '../../kafka/kafka-client.ts';
 import { KafkaConnections } from '../client/kafka-programs.ts';
 import { topic } from '../client/sending-client.ts';
 import { connectClient, faultScopeWith, startThreeNodes } from '../three-nodes.ts';
+import { copyWithLibrary, input, inputCount, inputPartitions, inputWaitMs, writeInput } from './library-programs.ts';
+import { numberOf, textOf, TransactionHistory } from './transaction-history.ts';
 import { TransactionalCopier } from './transactional-copier.ts';
 import { electedRoles, UncleanElection } from './unclean-election.ts';
 
 const faults = ['crash', 'power cut', 'partition', 'pause', 'stream reset'] as const;
 const instances = ['copier1', 'copier2'] as const;
 const names = ['left', 'right'] as const;
-/** The programs with the client library copy the numbers of this topic. */
-const input = 'numbers';
-const inputPartitions = 2;
-const inputCount = 150;
-const numbersPerBatch = 15;
 
 export const transactionsScenario: Scenario = {
   name: 'transactions',
@@ -48,7 +48,7 @@ export const transactionsScenario: Scenario = {
     ...['copied with the library', 'failed with the library', 'new epoch after a transaction'].map(counterOf),
     ...['numbers deleted by compaction', 'records deleted by retention'].map(counterOf),
     ...electedRoles.map((role) => counterOf(`unclean election of a ${role}`)),
-    counterOf('request of an earlier transaction'),
+    ...['request of an earlier transaction', 'unknown outcome'].map(counterOf),
     'logged: compacted a log',
   ],
   mustReachWithinSeeds: 50,
@@ -77,7 +77,6 @@ const earliest = -2;
 const commitsMax = 200;
 const commitsAfterFaults = 10;
 const retryMs = 50;
-const inputWaitMs = 180_000;
 const readAgainMs = 1_000;
 /**
  * T9: the timeout of a transaction (10 s), the additional time of a new coordinator (5 s), the time after which a leader
@@ -86,6 +85,11 @@ const readAgainMs = 1_000;
 const transactionMsMax = 100_000;
 /** A leader asks the coordinator about a transaction that is open for this time. */
 const markerMissingMs = 60_000;
+
+interface Fetched {
+  readonly records: Uint8Array | null;
+  readonly abortedTransactions: readonly { readonly producerId: number; readonly firstOffset: number }[] | null;
+}
 
 class TransactionsRun implements ScenarioRun {
   readonly scope: FaultScope = faultScopeWith(...instances);
@@ -105,6 +109,11 @@ class TransactionsRun implements ScenarioRun {
   readonly #unstable = new Map<number, { readonly offset: number; readonly sinceMs: number }>();
   /** Undefined if this run has no unclean election. */
   readonly #election: UncleanElection | undefined;
+  readonly #history: TransactionHistory;
+  /** For each partition, the number of commits before the last fetch that reached the end of the partition. */
+  readonly #commitsRead: number[];
+  /** For each partition, the offset at which the reader continued after retention had overtaken it. */
+  readonly #logStarts = new Map<number, number>();
   #hasTopic = false;
   #commitsLeft = commitsMax;
   #faultsAreOver = false;
@@ -118,6 +127,8 @@ class TransactionsRun implements ScenarioRun {
     this.#cleanup = simulation.world.reached.drawn('cleanup', random.fork('cleanup').pick(cleanups));
     this.#expected = Array.from({ length: this.#partitionCount }, () => new Map<string, number>());
     this.#isAtEnd = this.#expected.map(() => false);
+    this.#history = new TransactionHistory(() => simulation.world.nowMs);
+    this.#commitsRead = this.#expected.map(() => 0);
     // Many aborted transactions are then only in the log, and no longer in memory.
     const abortedTransactionsMax = simulation.world.reached.drawn(
       'abortedMax',
@@ -161,6 +172,11 @@ class TransactionsRun implements ScenarioRun {
     const isEqual = names.every((name) => new Set(numbersOf(name)).size === 1);
     const isCopied = Array.from({ length: inputPartitions }, (_, partition) => numbersOf(`${input}-${partition}`));
     if (!isEqual || isCopied.flat().some((count) => count < inputCount)) return false;
+    if (this.#commitsRead.some((commits) => commits < this.#history.commits)) return false;
+    this.#problem ??= this.#history.judge({
+      compactedTopics: this.#cleanup === 'compacted' ? [topic] : [],
+      logStarts: Array.from(this.#logStarts, ([partition, logStart]) => ({ topic, partition, offset: logStart })),
+    });
     this.#count('judged');
     return true;
   }
@@ -190,60 +206,31 @@ class TransactionsRun implements ScenarioRun {
         .catch(() => undefined);
       this.#hasTopic = made !== undefined;
     }
-    await client
-      .admin()
-      .topics.create(input, { partitions: inputPartitions, ifNotExists: true, timeoutMs: inputWaitMs });
-    // Each of these transactions has only one batch, so the client does not use a transaction coordinator.
-    for (let from = 0; from < inputCount; from += numbersPerBatch)
-      for (let partition = 0; partition < inputPartitions; partition += 1)
-        await client.transaction(
-          (transaction) => {
-            for (let number = from; number < from + numbersPerBatch; number += 1)
-              transaction.send(input, { value: String(number), partition });
-          },
-          { timeoutMs: inputWaitMs },
-        );
-  }
-
-  async #copyWithLibrary(ports: ProcessPorts, random: SimulatedRandom): Promise<void> {
-    const client = await connectClient(ports);
-    const consumer = client.consumer({ group: input, topics: [input], sessionMs: 3_000 });
-    for await (const records of consumer.batches({ recordsMax: random.integerBetween(1, 10) })) {
-      const copied = client.transaction(
-        (transaction) => {
-          transaction.commit(consumer, records);
-          for (const { partition: from, valueBytes: value } of records)
-            for (let partition = 0; partition < this.#partitionCount; partition += 1)
-              transaction.send(topic, { key: `${input}-${from}`, value, partition });
-          if (random.chance(0.1)) throw new Error('the program fails');
-        },
-        { timeoutMs: random.pick([1_000, 10_000]) },
-      );
-      const outcome = await copied.then(
-        () => 'copied',
-        () => 'failed',
-      );
-      this.#count(`${outcome} with the library`);
-    }
+    await writeInput(client, this.#history);
   }
 
   async #copy(instance: string, ports: ProcessPorts): Promise<void> {
     while (!this.#hasTopic) await delay(ports.clock, retryMs);
     const { starts } = this.#simulation.mustFindProcess(instance);
+    const shared = {
+      partitionCount: this.#partitionCount,
+      history: this.#history,
+      count: (what: string) => this.#onCounted(what),
+    };
     const copiers = names.map((name, partition) => {
       const world = {
+        ...shared,
         name,
         partition,
-        partitionCount: this.#partitionCount,
         random: this.#random.fork(`${instance} ${starts} ${name}`),
         nowMs: () => this.#simulation.world.nowMs,
-        count: (what: string) => this.#onCounted(what),
         mayContinue: () => this.#mayContinue(),
       };
       return new TransactionalCopier(world, ports).run();
     });
     const random = this.#random.fork(`${instance} ${starts} library`);
-    await Promise.all([...copiers, this.#copyWithLibrary(ports, random)]);
+    const withLibrary = connectClient(ports).then((client) => copyWithLibrary(client, { ...shared, random }));
+    await Promise.all([...copiers, withLibrary]);
   }
 
   #onCounted(what: string): void {
@@ -261,6 +248,7 @@ class TransactionsRun implements ScenarioRun {
 
   async #read(ports: ProcessPorts, partition: number): Promise<void> {
     const connections = new KafkaConnections(ports);
+    const process = this.#history.addProcess();
     let next = offset(0);
     for (;;) {
       const client = await connections.toLeader(partition);
@@ -273,15 +261,22 @@ class TransactionsRun implements ScenarioRun {
         forgottenTopicsData: [],
         replicaState: {},
       };
+      const { commits } = this.#history;
+      process.beginPoll();
       const fetched = client && (await connections.within(client, () => client.call(fetchApi, 12, request)));
       const found = fetched?.responses[0]?.partitions[0];
+      const polled: LocatedValue[] = [];
+      if (found?.errorCode === 0) next = this.#check(partition, next, found, polled);
+      process.endPoll([{ topic, partition, value: polled }]);
       if (client !== undefined && found?.errorCode === errorCodes['offset-out-of-range'].code) {
         const partitions = [{ partitionIndex: partition, timestamp: earliest }];
         const asked = { replicaId: -1, isolationLevel: 1, topics: [{ name: topic, partitions }], timeoutMs: 0 };
         const listed = await connections.within(client, () => client.call(listOffsetsApi, 5, asked));
         const logStart = listed?.topics[0]?.partitions[0]?.offset ?? 0;
+        if (logStart > next) this.#logStarts.set(partition, logStart);
         // After an unclean election, the log can end before the position of the reader.
         next = offset(Math.max(this.#election === undefined ? next : 0, logStart));
+        process.seek({ topic, partition }, next);
         continue;
       }
       if (found?.errorCode !== 0) {
@@ -289,17 +284,18 @@ class TransactionsRun implements ScenarioRun {
         continue;
       }
       if (found.logStartOffset > 0) this.#count('records deleted by retention');
-      next = this.#check(partition, next, found.records ?? new Uint8Array(0), found.abortedTransactions ?? []);
       this.#checkStableOffset(partition, found);
       const isAtEnd = next >= found.highWatermark;
       this.#isAtEnd[partition] = isAtEnd;
       if (!isAtEnd) continue;
+      if (found.highWatermark >= 0) this.#commitsRead[partition] = commits;
       this.#checkLastNumbers(partition);
       this.#atEnd[partition] = new Map(this.#expected[partition]);
       if (this.#cleanup !== 'compacted') continue;
       await delay(ports.clock, readAgainMs);
       this.#expected[partition]?.clear();
       next = offset(0);
+      process.seek({ topic, partition }, next);
     }
   }
 
@@ -333,33 +329,30 @@ class TransactionsRun implements ScenarioRun {
         };
   }
 
-  #check(
-    partition: number,
-    from: Offset,
-    records: Uint8Array,
-    abortedTransactions: readonly { readonly producerId: number; readonly firstOffset: number }[],
-  ): Offset {
+  /** Adds the committed records to `polled`, and returns the offset of the next fetch. */
+  #check(partition: number, from: Offset, { records, abortedTransactions }: Fetched, polled: LocatedValue[]): Offset {
     const aborted = new AbortedBatches(
-      abortedTransactions.map(({ producerId, firstOffset }) => ({ producerId, firstOffset: offset(firstOffset) })),
+      abortedTransactions?.map(({ producerId, firstOffset }) => ({ producerId, firstOffset: offset(firstOffset) })),
     );
     let next = from;
-    for (const batch of splitBatches(records)) {
+    for (const batch of splitBatches(records ?? new Uint8Array(0))) {
       const header = new BatchHeader(batch);
       next = offset(header.nextOffset);
       if (aborted.includes(header)) this.#count('aborted records');
-      else if (!header.isControl) this.#checkNumbers(partition, header);
+      else if (!header.isControl) this.#checkNumbers(partition, header, polled);
     }
     return next;
   }
 
-  #checkNumbers(partition: number, header: BatchHeader): void {
+  #checkNumbers(partition: number, header: BatchHeader, polled: LocatedValue[]): void {
     const cursor = decompressRecords(header);
     const expected = this.#expected[partition];
     if (!cursor.ok || expected === undefined || this.#election !== undefined) return;
     while (cursor.value.next()) {
       const { borrowedKey, borrowedValue, offset: at } = cursor.value;
-      const name = Buffer.from(borrowedKey ?? []).toString();
-      const number = Number(Buffer.from(borrowedValue ?? []).toString());
+      const [name, value] = [textOf(borrowedKey), textOf(borrowedValue)];
+      polled.push([at, value]);
+      const number = numberOf(value);
       const wanted = expected.get(name) ?? 0;
       const mayLackNumbers = this.#cleanup !== 'kept';
       if (number > wanted && this.#cleanup === 'compacted') this.#count('numbers deleted by compaction');
