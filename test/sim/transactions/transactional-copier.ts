@@ -214,17 +214,16 @@ export class TransactionalCopier {
     for (let attempts = 0; attempts < attemptsMax; attempts += 1) {
       const client = await this.#connections.toLeader(partition);
       if (client?.canSend === true) {
-        for (const records of batches) {
+        // Partitions with the same leader share a connection. Each call must therefore take its place in the order of
+        // the responses when it sends its request.
+        const calls = batches.map((records) => {
           const topicData = [{ name: topic, topicId: noTopicId, partitionData: [{ index: partition, records }] }];
           const request = { transactionalId: this.#world.name, acks: -1, timeoutMs: 1_000, topicData };
-          client.send(produceApi, produceVersion, request);
           this.#sendCopyLater(producer, partition, (other) => other.call(produceApi, produceVersion, request));
-        }
-        const codes: (number | undefined)[] = [];
-        for (const _ of batches) {
-          const answer = await this.#connections.within(client, () => client.receive(produceApi, produceVersion));
-          codes.push(answer?.response.responses[0]?.partitionResponses[0]?.errorCode);
-        }
+          return this.#connections.within(client, () => client.call(produceApi, produceVersion, request));
+        });
+        const responses = await Promise.all(calls);
+        const codes = responses.map((response) => response?.responses[0]?.partitionResponses[0]?.errorCode);
         // The broker already has the batch, if it reports a duplicate.
         if (codes.every((code) => code === 0 || code === 46)) return;
         const failure = codes.find((code) => code !== undefined && code !== 0 && code !== 46 && !retriable.has(code));
