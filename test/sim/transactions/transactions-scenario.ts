@@ -30,7 +30,7 @@ import type { LocatedValue } from '../../../src/testing/history/history.ts';
 import { noTopicId } from '../../kafka/kafka-client.ts';
 import { KafkaConnections } from '../client/kafka-programs.ts';
 import { topic } from '../client/sending-client.ts';
-import { connectClient, faultScopeWith, startThreeNodes } from '../three-nodes.ts';
+import { connectClient, drawPartitionLimits, faultScopeWith, startThreeNodes } from '../three-nodes.ts';
 import { copyWithLibrary, input, inputCount, inputPartitions, inputWaitMs, writeInput } from './library-programs.ts';
 import { numberOf, textOf, TransactionHistory } from './transaction-history.ts';
 import { TransactionalCopier } from './transactional-copier.ts';
@@ -134,7 +134,10 @@ class TransactionsRun implements ScenarioRun {
       'abortedMax',
       random.fork('aborted').pick([1, 3, 100]),
     );
-    startThreeNodes(simulation, { hasKafka: true, partitionLimits: { abortedTransactionsMax } });
+    startThreeNodes(simulation, {
+      hasKafka: true,
+      partitionLimits: { ...drawPartitionLimits(simulation, random), abortedTransactionsMax },
+    });
     const hasElection = simulation.world.reached.drawn('unclean election', random.fork('election').chance(0.25));
     this.#election = hasElection ? new UncleanElection(simulation, (what) => this.#count(what)) : undefined;
     if (hasElection) simulation.addProcess('operator', (ports) => this.#electLeaders(ports)).start();
