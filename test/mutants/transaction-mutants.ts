@@ -16,7 +16,9 @@ export const transactionMutants: readonly Mutant[] = [
     find: 'known.producerEpoch + (isFenced ? 1 : 0)',
     replace: 'known.producerEpoch',
     tests: coordinator,
-    breaks: /T6: a new instance of a program aborts|T9: the coordinator aborts a transaction after its timeout/,
+    scenario: 'transactions',
+    breaks:
+      /T6: a new instance of a program aborts|T9: the coordinator aborts a transaction after its timeout|T1: every committed number/,
   },
   {
     id: 'X42',
