@@ -295,6 +295,7 @@ async function runSection({ commands }: Section, brokers: string, kafka: string)
   const [exitCode] = (await once(child, 'exit')) as [number | null];
   clearTimeout(timer);
   killAll();
+  process.off('exit', killAll);
   await other?.stop();
   rmSync(folder, { recursive: true, force: true });
   if (exitCode !== 0)
