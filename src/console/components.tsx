@@ -3,6 +3,7 @@
  */
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
+import { formatTime, formatTimeZone } from './format.ts';
 import type { Loaded } from './hooks.ts';
 import { useAction, useConsole } from './hooks.ts';
 
@@ -81,7 +82,7 @@ export function ActionButton({ isDangerous = false, disabledReason, ...props }: 
       title={reason}
       onClick={() => {
         if (reason === undefined) props.onClick();
-        else notify(reason);
+        else notify(reason, 'error');
       }}
     >
       {props.children}
@@ -300,6 +301,12 @@ export function Facts({ facts }: { readonly facts: Readonly<Record<string, Compo
       ))}
     </dl>
   );
+}
+
+/** Shows the local time. The tooltip contains the time zone. */
+export function Time({ timeMs, children }: { readonly timeMs: number; readonly children?: string }): JSX.Element {
+  const time = formatTime(timeMs);
+  return <span title={`${time} ${formatTimeZone(timeMs)}`}>{children ?? time}</span>;
 }
 
 export function Badge({

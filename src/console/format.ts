@@ -68,6 +68,14 @@ export function formatTime(timeMs: number): string {
   return local.toISOString().replace('T', ' ').replace('Z', '');
 }
 
+/** Returns the local time zone at this time, such as `UTC+01:00`. */
+export function formatTimeZone(timeMs: number): string {
+  const minutes = -new Date(timeMs).getTimezoneOffset();
+  if (Number.isNaN(minutes)) return '';
+  if (minutes === 0) return 'UTC';
+  return `UTC${minutes < 0 ? '-' : '+'}${new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16)}`;
+}
+
 /**
  * Control characters, and characters that are invisible or change the direction of the text after them. A record could
  * use these characters to look like other text on the page.

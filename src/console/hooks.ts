@@ -11,7 +11,7 @@ export interface ConsoleState {
   /** Reason why the user cannot make changes; undefined if the user can make changes. */
   readonly readOnlyReason: string | undefined;
   /** Shows the result of an action, also to users of a screen reader. */
-  readonly notify: (text: string) => void;
+  readonly notify: (text: string, kind?: 'error') => void;
 }
 
 const initialState: ConsoleState = {

@@ -7,7 +7,7 @@ import { callDelayed } from './api.ts';
 import type { Health } from './api-types.ts';
 import { int } from './connect.ts';
 import { countOf } from './format.ts';
-import { ConsoleContext, listenForInput, useAddress, useLoaded } from './hooks.ts';
+import { ConsoleContext, listenForInput, useAddress, useLoaded, type Loaded } from './hooks.ts';
 import { addressOf, type PageAddress } from './location.ts';
 import { BrokerPage } from './pages/broker.tsx';
 import { BrokersPage } from './pages/brokers.tsx';
@@ -55,12 +55,12 @@ function App(): JSX.Element {
     return loaded;
   };
   const health = useLoaded(loadHealth, { key: 'health', reloadOn: `${options.isDelayed}`, ...options });
-  const [notice, setNotice] = useState('');
+  const [notice, setNotice] = useState({ text: '', isError: false });
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
-  const notify = useCallback((text: string) => {
-    setNotice(text);
+  const notify = useCallback((text: string, kind?: 'error') => {
+    setNotice({ text, isError: kind === 'error' });
     clearTimeout(timer.current);
-    timer.current = setTimeout(() => setNotice(''), noticeMs);
+    timer.current = setTimeout(() => setNotice({ text: '', isError: false }), noticeMs);
   }, []);
   const [isJumping, setJumping] = useState(false);
   useEffect(() => listenForShortcuts(() => setJumping(true)), []);
@@ -88,29 +88,35 @@ function App(): JSX.Element {
         >
           Go to… <kbd>Ctrl K</kbd>
         </button>
-        <HealthLink health={health.error === undefined ? health.value : undefined} />
+        <HealthLink health={health} />
       </header>
-      <main id="main" tabIndex={-1}>
+      <main id="main" class={health.error === undefined ? '' : 'outdated'} tabIndex={-1}>
+        {health.error !== undefined && (
+          <p class="message warning">The data on this page may be old, because the last request to the node failed.</p>
+        )}
         {readOnlyReason !== undefined && <p class="message">Read-only: {readOnlyReason}.</p>}
         <CurrentPage address={address} />
       </main>
       {isJumping && <JumpDialog onClose={() => setJumping(false)} />}
-      <p class="toast" role="status">
-        {notice}
+      <p class={notice.isError ? 'toast error' : 'toast'} role="status">
+        {notice.isError && <strong>Error: </strong>}
+        {notice.text}
       </p>
     </ConsoleContext.Provider>
   );
 }
 
-function HealthLink({ health }: { readonly health: Health | undefined }): JSX.Element {
+function HealthLink({ health: { value: health, error } }: { readonly health: Loaded<Health> }): JSX.Element {
   const problems = health?.findings?.filter(({ severity }) => severity !== 'HEALTH_SEVERITY_NOTICE') ?? [];
   const isCritical = problems.some(({ severity }) => severity === 'HEALTH_SEVERITY_CRITICAL');
   const { kind, text } =
-    health === undefined
-      ? { kind: 'notice', text: 'No response' }
-      : problems.length === 0
-        ? { kind: 'good', text: 'No problems' }
-        : { kind: isCritical ? 'critical' : 'warning', text: countOf(problems.length, 'problem') };
+    error !== undefined
+      ? { kind: 'warning', text: 'No response' }
+      : health === undefined
+        ? { kind: 'notice', text: 'Loading…' }
+        : problems.length === 0
+          ? { kind: 'good', text: 'No problems' }
+          : { kind: isCritical ? 'critical' : 'warning', text: countOf(problems.length, 'problem') };
   return (
     <a class={`badge ${kind}`} href={addressOf([])} title="Show the problems of the cluster">
       {text}
@@ -128,7 +134,7 @@ function CurrentPage({ address: { path } }: { readonly address: PageAddress }): 
   if (section === 'operations') return <OperationsPage />;
   return (
     <p class="message">
-      The console has no page {section}. <a href={addressOf([])}>Open the overview</a>
+      The console has no page "{section}". <a href={addressOf([])}>Open the overview</a>
     </p>
   );
 }

@@ -124,9 +124,13 @@ function ColumnTitle<Row>({ column, sort }: { readonly column: Column<Row>; read
   const [firstSort, secondSort] = isNumber === true ? [`-${title}`, title] : [title, `-${title}`];
   return (
     <th scope="col" class={classes} aria-sort={order}>
-      <button type="button" onClick={() => setQuery({ sort: sort === firstSort ? secondSort : firstSort })}>
+      <button
+        type="button"
+        title="Sort by this column"
+        onClick={() => setQuery({ sort: sort === firstSort ? secondSort : firstSort })}
+      >
         {title}
-        <span aria-hidden="true">{order === 'ascending' ? ' ↑' : order === 'descending' ? ' ↓' : ''}</span>
+        <span aria-hidden="true">{order === 'ascending' ? ' ↑' : order === 'descending' ? ' ↓' : ' ↕'}</span>
       </button>
     </th>
   );

@@ -206,7 +206,7 @@ browserTest('a user changes the format of a value, and copies the value and its 
   await page.getByRole('button', { name: 'Copy value' }).click();
   await tab.see('The value was copied.');
   expect(await page.evaluate('navigator.clipboard.readText()')).toBe('{"a":1}');
-  await page.locator('.details').getByRole('button', { name: 'Copy odradek command' }).click();
+  await page.getByRole('button', { name: 'Copy command to print this record' }).click();
   await tab.see('The command was copied.');
   expect(JSON.parse(await runCopiedCommand())).toMatchObject({ partition: 0, offset: 0 });
 });
@@ -230,7 +230,7 @@ browserTest('a dialog shows the error of the node, and keeps the input of the us
   await tab.goTo('topics/missing');
   await page.getByRole('alert').getByText('missing').waitFor();
   await tab.goTo('nowhere');
-  await tab.see('The console has no page nowhere.');
+  await tab.see('The console has no page "nowhere".');
 });
 
 browserTest('hostile contents of records are shown as text', async () => {
@@ -268,7 +268,7 @@ browserTest('hostile contents of records are shown as text', async () => {
   }
   expect(await page.locator('main img, main script').count()).toBe(0);
   await page.getByRole('button', { name: 'Download value' }).click();
-  await tab.see('the record has 10000060 bytes, and a response can contain');
+  await tab.see('Error: the record has 10000060 bytes, and a response can contain');
   await tab.goTo('topics/large/messages?open=0-0');
   const saved = await textOf(page.getByRole('button', { name: 'Download value' }).click());
   expect(saved.length).toBe(html.length + 900_000);
@@ -313,11 +313,11 @@ browserTest('the reset of a group shows the new offset of each partition, and th
   await page.getByRole('button', { name: 'Reset offsets' }).click();
   await page.getByRole('button', { name: 'Show the new offsets' }).click();
   const row = tab.rowsOf('New offsets').first();
-  expect(await row.innerText()).toMatch(/clicks\s+0\s+4\s+-4/);
+  expect(await row.innerText()).toMatch(/clicks\s+0\s+4\s+4 records are read again/);
   await row.getByRole('spinbutton').fill('1');
   await tab.capture('reset');
-  await page.getByRole('button', { name: 'Reset 1 partition' }).click();
-  await tab.see('3 records');
+  await page.getByRole('dialog').getByRole('button', { name: 'Reset offsets' }).click();
+  await tab.see(/^3 records$/);
   const { offsets } = await call('GroupService/FetchOffsets', { group: 'readers' });
   expect(offsets).toMatchObject([{ topic: 'clicks', offset: '1' }]);
 });
@@ -380,6 +380,8 @@ browserTest('a user changes the partitions, replicas and configs of a topic, and
   await page.getByRole('link', { name: 'Configs' }).click();
   await tab.fillDialog('Set config', { Value: '7200000' }, 'Edit retention.ms');
   await tab.rowsOf('Configs').getByText('7200000 (2 h)').waitFor();
+  await page.getByLabel('Filter by name').fill('retention.ms');
+  await tab.rowsOf('Configs').getByText('cleanup.policy', { exact: true }).waitFor({ state: 'detached' });
   await tab.capture('configs');
   await tab.fillDialog('Reset config', {}, 'Reset retention.ms');
   await tab.see('retention.ms has its inherited value again.');
@@ -395,7 +397,7 @@ browserTest(
     await tab.fillDialog('Set log level', { 'Node id': '2' }, 'Set the log level of a node');
     await tab.see('The log level of node 2 was set.');
     await tab.goTo('brokers/1');
-    await tab.rowsOf('Logs').first().waitFor();
+    await tab.rowsOf('Replicas').first().waitFor();
     await tab.capture('broker');
     await tab.goTo('quorum');
     await tab.fillDialog('Transfer leadership', {}, 'Transfer leadership to another voter');
@@ -457,6 +459,7 @@ browserTest('a user aborts an open transaction', async () => {
   await transaction.send({ topic: 'orders', messages: [{ value: 'x' }] });
   await tab.goTo('operations/transactions');
   await tab.rowsOf('Transactions').getByText('open').waitFor();
+  await tab.rowsOf('Transactions').getByTitle(/ UTC/).getByText(/ ago$/).waitFor();
   await tab.capture('transactions');
   await tab.fillDialog('Abort transaction', {}, 'Abort the transaction of billing');
   await tab.see('The transaction of billing was aborted.');
@@ -484,7 +487,7 @@ browserTest('a search shows the records that match, and the copied command finds
   await tab.see('11 matches');
   expect(await tab.rowsOf('Records').count()).toBe(11);
   await tab.capture('search');
-  await page.getByRole('button', { name: 'Copy odradek command' }).click();
+  await page.getByRole('button', { name: 'Copy command to print these records' }).click();
   await tab.see("Copied: odradek search logs 'line 29' --from start");
   const stdout = await runCopiedCommand();
   expect(stdout.trim().split('\n')).toHaveLength(11);
@@ -506,24 +509,26 @@ browserTest('a user stops a search', async () => {
   await page.getByRole('button', { name: 'Stop the search' }).click();
   expect((await stopped).url()).toContain('RecordService/Search');
   await page.unroute('**/*.RecordService/Search');
-  await page.getByRole('button', { name: 'Search again' }).click();
+  await page.getByRole('button', { name: 'Reload' }).click();
   await tab.see('300 matches');
 });
 
 browserTest('a read-only console disables its buttons and shows the reason', async () => {
   const { page } = tab;
+  const reason =
+    'the HTTP port of this node allows no changes; use the command line, or set http.allow_changes to true';
   await page.route('**/', async (route) => {
     const html = await (await route.fetch()).text();
-    const body = html.replace('</head>', '<meta name="read-only-reason" content="the port allows no changes"></head>');
+    const body = html.replace('</head>', `<meta name="read-only-reason" content="${reason}"></head>`);
     await route.fulfill({ body, contentType: 'text/html' });
   });
   await tab.goTo('topics');
   await page.reload();
-  await tab.see('Read-only: the port allows no changes.');
+  await tab.see(`Read-only: ${reason}.`);
   const button = page.getByRole('button', { name: 'Create topic' });
   await tab.capture('read-only');
   await button.click({ force: true });
-  await tab.see('The console is read-only: the port allows no changes.');
+  await tab.see(`Error: The console is read-only: ${reason}.`);
   expect(await page.getByRole('dialog').count()).toBe(0);
   await page.unroute('**/');
   await page.reload();
@@ -605,6 +610,7 @@ browserTest(
     await tab.goTo('brokers');
     await page.getByRole('button', { name: 'Drain broker 4' }).click();
     await tab.see(/^1 of \d+ replicas cannot move, because no other active broker can receive them/);
+    await tab.see(/The cluster still moves \d+ other replica/);
     await tab.capture('drain');
     await page.keyboard.press('Escape');
     await call('TopicService/DeleteTopic', { name: 'everywhere' });

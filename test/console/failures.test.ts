@@ -42,7 +42,7 @@ test.skipIf(executable === undefined)(
     await tab.see('1 under-replicated');
     await tab.capture('killed-topics');
     await tab.goTo('topics/topic-0/partitions');
-    await tab.see('not in sync');
+    await tab.see('Not in sync: 3');
     await tab.capture('killed-partitions');
     await tab.goTo('');
     await problems.waitFor();
@@ -50,6 +50,7 @@ test.skipIf(executable === undefined)(
 
     await cluster.nodes[0]?.end('SIGKILL');
     await tab.see('Start the node, or open the console of another node.');
+    await tab.see('The data on this page may be old');
     await tab.capture('killed-own-node');
   },
 );

@@ -88,7 +88,7 @@ browserTest('a user finds a topic, and resets one of its groups', async () => {
   await page.getByRole('button', { name: 'Reset offsets' }).click();
   await page.getByLabel('New offset').selectOption('latest');
   await page.getByRole('button', { name: 'Show the new offsets' }).click();
-  await page.getByRole('button', { name: 'Reset 1 partition' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Reset offsets' }).click();
   await tab.see(/^0 records$/);
 });
 
@@ -108,9 +108,9 @@ browserTest('a user goes to a group by its name, and deletes the group', async (
 browserTest('the pages of the brokers and the operations work with many partitions', async () => {
   await tab.goTo('brokers');
   await tab.rowsOf('Brokers').getByRole('link', { name: '1' }).click();
-  await tab.rowsOf('Logs').getByText('topic-').first().waitFor();
+  await tab.rowsOf('Replicas').getByText('topic-').first().waitFor();
   await tab.capture('large-broker');
-  expect(await tab.rowsOf('Logs').count()).toBeLessThan(100);
+  expect(await tab.rowsOf('Replicas').count()).toBeLessThan(100);
   await tab.goTo('operations');
   await tab.fillDialog('Elect leaders', {}, 'Elect preferred leaders');
   await tab.see(/got a new leader/);

@@ -13,7 +13,7 @@ import { Table, type Column } from '../table.tsx';
 import { ConfigTable } from './configs.tsx';
 
 export function BrokerPage({ id }: { readonly id: number }): JSX.Element {
-  const [, , tab = 'logs'] = useAddress().path;
+  const [, , tab = 'replicas'] = useAddress().path;
   const tabOf = (name: string, text: string) => ({ text, href: addressOf(['brokers', `${id}`, name]) });
   return (
     <>
@@ -24,9 +24,9 @@ export function BrokerPage({ id }: { readonly id: number }): JSX.Element {
       <Tabs
         label="Parts of the broker"
         current={tab}
-        tabs={{ logs: tabOf('logs', 'Logs'), configs: tabOf('configs', 'Configs') }}
+        tabs={{ replicas: tabOf('replicas', 'Replicas'), configs: tabOf('configs', 'Configs') }}
       />
-      {tab === 'logs' && <LogsTab id={id} />}
+      {tab === 'replicas' && <ReplicasTab id={id} />}
       {tab === 'configs' && <ConfigTable resource={{ scope: 'CONFIG_SCOPE_BROKER', name: `${id}` }} />}
     </>
   );
@@ -66,7 +66,7 @@ function refreshMsOf({ brokers = [] }: LogDirs): number {
   return Math.max(refreshMsMin, refreshMsPerLog * logCount);
 }
 
-function LogsTab({ id: brokerId }: { readonly id: number }): JSX.Element {
+function ReplicasTab({ id: brokerId }: { readonly id: number }): JSX.Element {
   const load = (signal: AbortSignal): Promise<LogDirs> => call('ClusterService/DescribeLogDirs', { brokerId }, signal);
   const state = useLoaded(load, { key: `${brokerId}`, everyMs: refreshMsOf });
   return (
@@ -80,13 +80,13 @@ function LogsTab({ id: brokerId }: { readonly id: number }): JSX.Element {
           <>
             <Facts
               facts={{
-                Logs: formatCount(logs.length),
+                Replicas: formatCount(logs.length),
                 Size: formatBytes(logs.reduce((sum, { sizeBytes }) => sum + int(sizeBytes), 0)),
                 'Free disk space': free === undefined ? 'unknown' : formatBytes(int(free)),
               }}
             />
             <Table
-              label="Logs"
+              label="Replicas"
               columns={columns}
               rows={logs}
               keyOf={({ topic, partition }) => `${topic} ${partition}`}

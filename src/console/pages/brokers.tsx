@@ -99,7 +99,11 @@ export function BrokersPage(): JSX.Element {
           <BrokerTable
             brokers={rows}
             moreColumns={[
-              { title: 'Disk', width: 11, cell: ({ brokerId }) => diskText(disks, int(brokerId)) },
+              {
+                title: 'Disk',
+                width: 12,
+                cell: ({ brokerId }) => <span class="wrapped">{diskText(disks, int(brokerId))}</span>,
+              },
               {
                 title: 'Operations',
                 width: 14.5,
@@ -122,7 +126,7 @@ function diskText({ value }: Loaded<LogDirs>, id: number): string {
   if (dirs.length === 0) return '–';
   const used = dirs.reduce((sum, { sizeBytes }) => sum + int(sizeBytes), 0);
   const free = dirs.map(({ freeBytes }) => freeBytes).find((bytes) => bytes !== undefined);
-  return free === undefined ? formatBytes(used) : `${formatBytes(used)}, ${formatBytes(int(free))} free`;
+  return `${formatBytes(used)} used${free === undefined ? '' : `, ${formatBytes(int(free))} free`}`;
 }
 
 interface BrokerActionsProps {
@@ -214,9 +218,12 @@ function movesText({ replicaCount = 0, unmovableReplicaCount: unmovable = 0 }: D
   const replicas = countOf(replicaCount, 'replica');
   if (replicaCount === 0) return 'The broker has no replicas, so you can remove it.';
   if (unmovable === 0) return `The cluster moves all ${replicas} of the broker to other brokers.`;
+  const movable = replicaCount - unmovable;
+  const others = movable === 0 ? '' : `The cluster still moves ${countOf(movable, 'other replica')}. `;
   return (
     `${formatCount(unmovable)} of ${replicas} cannot move, because no other active broker can receive them. A broker can ` +
-    'have only one replica of each partition. Add a broker, or reduce the number of replicas of the topics.'
+    `have only one replica of each partition. ${others}To move all replicas, add a broker, or reduce the number of ` +
+    'replicas of the topics.'
   );
 }
 

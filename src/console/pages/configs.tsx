@@ -5,9 +5,10 @@ import type { JSX } from 'preact';
 import { call, local } from '../api.ts';
 import type { ConfigEntry } from '../api-types.ts';
 import { Badge, DialogButton, FormDialog, InputField, LoadedPart } from '../components.tsx';
-import { formatConfig } from '../format.ts';
-import { useLoaded } from '../hooks.ts';
+import { countOf, formatConfig } from '../format.ts';
+import { useAddress, useLoaded } from '../hooks.ts';
 import { Table, type Column } from '../table.tsx';
+import { ListFilter } from './topics.tsx';
 
 export interface ConfigResource {
   readonly scope: 'CONFIG_SCOPE_CLUSTER' | 'CONFIG_SCOPE_BROKER' | 'CONFIG_SCOPE_TOPIC';
@@ -26,6 +27,7 @@ export function ConfigTable({ resource }: { readonly resource: ConfigResource })
   const load = (signal: AbortSignal): Promise<{ configs?: readonly ConfigEntry[] }> =>
     call('ClusterService/GetConfigs', { resource, ...local }, signal);
   const state = useLoaded(load, { key: JSON.stringify(resource) });
+  const { q = '' } = useAddress().query;
   const ownSource = resource.scope.replace('SCOPE', 'SOURCE');
   const columns: readonly Column<ConfigEntry>[] = [
     {
@@ -53,15 +55,21 @@ export function ConfigTable({ resource }: { readonly resource: ConfigResource })
   ];
   return (
     <LoadedPart of={state}>
-      {({ configs = [] }) => (
-        <Table
-          label="Configs"
-          columns={columns}
-          rows={configs}
-          keyOf={({ name }) => name}
-          whenEmpty="There are no configs."
-        />
-      )}
+      {({ configs = [] }) => {
+        const shown = configs.filter(({ name }) => name.includes(q.toLowerCase()));
+        return (
+          <>
+            <ListFilter label="Filter by name" count={countOf(shown.length, 'config')} />
+            <Table
+              label="Configs"
+              columns={columns}
+              rows={shown}
+              keyOf={({ name }) => name}
+              whenEmpty={`No config name contains "${q}". Change the filter.`}
+            />
+          </>
+        );
+      }}
     </LoadedPart>
   );
 }

@@ -6,7 +6,15 @@ import { useState } from 'preact/hooks';
 import type { Topic } from '../api-types.ts';
 import { DialogButton, Facts, LoadedPart } from '../components.tsx';
 import { copyText, download, shellCommands } from '../files.ts';
-import { formatBytes, formatTime, hexDump, indentJson, shellWord, showHiddenCharacters } from '../format.ts';
+import {
+  formatBytes,
+  formatTime,
+  formatTimeZone,
+  hexDump,
+  indentJson,
+  shellWord,
+  showHiddenCharacters,
+} from '../format.ts';
 import { useConsole, useLoaded } from '../hooks.ts';
 import { addressOf } from '../location.ts';
 import { loadComplete } from '../load-messages.ts';
@@ -40,7 +48,7 @@ export function MessageDetails({ topic, message, onProduced }: MessageProps): JS
               partition {partition}, offset {offset}
             </a>
           ),
-          Time: formatTime(timestampMs),
+          Time: `${formatTime(timestampMs)} ${formatTimeZone(timestampMs)}`,
           Key: key === undefined ? 'no key' : <code>{plainText(key)}</code>,
           Size: formatBytes(sizeOf(message)),
         }}
@@ -141,7 +149,7 @@ function MessageButtons({ topic, message, onProduced }: MessageProps): JSX.Eleme
   const { notify } = useConsole();
   const { partition, offset, value } = message;
   const run = (work: () => Promise<void>): void => {
-    work().catch((error: unknown) => notify(error instanceof Error ? error.message : String(error)));
+    work().catch((error: unknown) => notify(error instanceof Error ? error.message : String(error), 'error'));
   };
   const copy = async (name: string, text: string): Promise<void> => {
     await copyText(text);
@@ -170,7 +178,7 @@ function MessageButtons({ topic, message, onProduced }: MessageProps): JSX.Eleme
         </button>
       )}
       <button type="button" onClick={() => run(() => copy('command', shellCommands(command)))}>
-        Copy odradek command
+        Copy command to print this record
       </button>
       {value !== undefined && (
         <button

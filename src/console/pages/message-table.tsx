@@ -3,7 +3,7 @@
  */
 import type { ComponentChildren, JSX } from 'preact';
 import type { Topic } from '../api-types.ts';
-import { DialogButton } from '../components.tsx';
+import { DialogButton, Time } from '../components.tsx';
 import { copyText, download, shellCommands } from '../files.ts';
 import { formatBytes, formatTime, showHiddenCharacters } from '../format.ts';
 import { setQuery, useAddress, useConsole } from '../hooks.ts';
@@ -44,6 +44,7 @@ export function MessageActions(props: MessageActionsProps): JSX.Element {
     if (bytes > downloadBytesMax)
       return notify(
         `The records have ${formatBytes(bytes)}. Run this command: ${shellCommands(commandOf(topic.name, view))}`,
+        'error',
       );
     const complete: Message[] = [];
     for (const message of messages) complete.push(await loadComplete(topic.name, message));
@@ -56,12 +57,16 @@ export function MessageActions(props: MessageActionsProps): JSX.Element {
         {(close) => <ProduceDialog topic={topic} onClose={close} onProduced={onProduced} />}
       </DialogButton>
       <button type="button" title="Copies the odradek command that prints these records" onClick={copyCommand}>
-        Copy odradek command
+        Copy command to print these records
       </button>
       <button
         type="button"
         disabled={messages.length === 0}
-        onClick={() => void downloadAll().catch((error: unknown) => notify(String(error)))}
+        onClick={() =>
+          void downloadAll().catch((error: unknown) =>
+            notify(error instanceof Error ? error.message : String(error), 'error'),
+          )
+        }
       >
         Download records
       </button>
@@ -82,10 +87,11 @@ interface MessageTableProps {
 export function MessageTable({ topic, messages, whenEmpty, onProduced }: MessageTableProps): JSX.Element {
   const { open } = useAddress().query;
   const isWide = useMedia('(min-width: 42rem)');
+  const keyWidth = useMedia('(min-width: 70rem)') ? 19 : 7;
   return (
     <Table
       label="Records"
-      columns={isWide ? wideColumns(open) : narrowColumns(open)}
+      columns={isWide ? wideColumns(open, keyWidth) : narrowColumns(open)}
       rows={messages}
       keyOf={idOf}
       whenEmpty={whenEmpty}
@@ -107,7 +113,7 @@ function idOf({ partition, offset }: Message): string {
 }
 
 /** `open` is the id of the message whose details are open. */
-function wideColumns(open: string | undefined): readonly Column<Message>[] {
+function wideColumns(open: string | undefined, keyWidth: number): readonly Column<Message>[] {
   return [
     {
       title: 'Offset',
@@ -115,8 +121,8 @@ function wideColumns(open: string | undefined): readonly Column<Message>[] {
       cell: (message) => <OffsetButton message={message} isOpen={open === idOf(message)} />,
     },
     { title: 'Partition', width: 5, isNumber: true, cell: ({ partition }) => partition },
-    { title: 'Time', width: 12.5, cell: ({ timestampMs }) => formatTime(timestampMs) },
-    { title: 'Key', width: 7, cell: keyPreview },
+    { title: 'Time', width: 12.5, cell: ({ timestampMs }) => <Time timeMs={timestampMs} /> },
+    { title: 'Key', width: keyWidth, cell: keyPreview },
     { title: 'Value', cell: valuePreview },
   ];
 }
@@ -131,9 +137,9 @@ function narrowColumns(open: string | undefined): readonly Column<Message>[] {
         <>
           <OffsetButton message={message} isOpen={open === idOf(message)} />
           <span class="quiet">
-            {` partition ${message.partition}`}
+            {` · partition ${message.partition}`}
             <br />
-            {formatTime(message.timestampMs).slice(0, 19)}
+            <Time timeMs={message.timestampMs}>{formatTime(message.timestampMs).slice(0, 19)}</Time>
           </span>
         </>
       ),

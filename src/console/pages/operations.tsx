@@ -4,9 +4,9 @@
 import type { JSX } from 'preact';
 import { call, listAll, local } from '../api.ts';
 import type { Feature, Reassignment, Transaction, TransactionPage } from '../api-types.ts';
-import { DialogButton, FormDialog, InputField, LoadedPart, PageTitle, Tabs } from '../components.tsx';
+import { DialogButton, FormDialog, InputField, LoadedPart, PageTitle, Tabs, Time } from '../components.tsx';
 import { int } from '../connect.ts';
-import { countOf, formatTime } from '../format.ts';
+import { countOf, formatDuration } from '../format.ts';
 import { useAddress, useLoaded } from '../hooks.ts';
 import { addressOf } from '../location.ts';
 import { Table, type Column } from '../table.tsx';
@@ -83,9 +83,9 @@ function ReassignmentsTab(): JSX.Element {
   const columns: readonly Column<Reassignment>[] = [
     { title: 'Topic', cell: ({ topic = '' }) => <a href={addressOf(['topics', topic, 'partitions'])}>{topic}</a> },
     { title: 'Partition', width: 6, isNumber: true, cell: ({ partition }) => int(partition) },
-    { title: 'New replicas', width: 8, cell: ({ targetIds }) => list(targetIds) },
-    { title: 'Added', width: 6, isOptional: true, cell: ({ addingIds }) => list(addingIds) },
-    { title: 'Removed', width: 6, isOptional: true, cell: ({ removingIds }) => list(removingIds) },
+    { title: 'Target replicas', width: 8, cell: ({ targetIds }) => list(targetIds) },
+    { title: 'Adding', width: 6, isOptional: true, cell: ({ addingIds }) => list(addingIds) },
+    { title: 'Removing', width: 6, isOptional: true, cell: ({ removingIds }) => list(removingIds) },
     { title: 'Waits for', cell: ({ waitingFor = '' }) => <span class="wrapped">{waitingFor}</span> },
     { title: 'Operations', width: 7, cell: (row) => <CancelButton reassignment={row} reload={state.reload} /> },
   ];
@@ -148,6 +148,12 @@ async function loadTransactions(signal: AbortSignal): Promise<readonly Transacti
   return pages.flatMap(({ transactions = [] }) => transactions);
 }
 
+function Age({ timeMs }: { readonly timeMs: number }): JSX.Element {
+  // The clock of the browser can be behind the clock of the broker.
+  const ageMs = Math.max(0, Date.now() - timeMs);
+  return <Time timeMs={timeMs}>{`${formatDuration(ageMs)} ago`}</Time>;
+}
+
 function TransactionsTab(): JSX.Element {
   const state = useLoaded(loadTransactions, { key: 'transactions', everyMs: 5000 });
   const phaseOf = ({ phase = '' }: Transaction): string =>
@@ -156,9 +162,9 @@ function TransactionsTab(): JSX.Element {
     { title: 'Transactional id', cell: (row) => row.transactionalId, sortBy: (row) => row.transactionalId },
     { title: 'State', width: 10, cell: phaseOf, sortBy: phaseOf },
     {
-      title: 'Open since',
+      title: 'Started',
       width: 13,
-      cell: ({ startTime }) => (startTime === undefined ? '–' : formatTime(Date.parse(startTime))),
+      cell: ({ startTime }) => (startTime === undefined ? '–' : <Age timeMs={Date.parse(startTime)} />),
       sortBy: ({ startTime = '' }) => startTime,
     },
     { title: 'Producer id', width: 12, isNumber: true, isOptional: true, cell: ({ producerId }) => int(producerId) },

@@ -8,7 +8,7 @@ import type { Quorum, QuorumVoter } from '../api-types.ts';
 import { Badge, DialogButton, Facts, FormDialog, LoadedPart, PageTitle, SelectField } from '../components.tsx';
 import { int } from '../connect.ts';
 import { shellCommands } from '../files.ts';
-import { countOf, formatCount, formatDuration, formatTime } from '../format.ts';
+import { countOf, formatCount, formatDuration, formatTime, formatTimeZone } from '../format.ts';
 import { useLoaded, useSilentNodes } from '../hooks.ts';
 import { Table, type Column } from '../table.tsx';
 
@@ -114,7 +114,7 @@ function LeaderChange({ leaderId }: { readonly leaderId: number | undefined }): 
   const last = useRef(leaderId);
   useEffect(() => {
     if (leaderId === undefined || leaderId === last.current) return;
-    const time = formatTime(Date.now()).slice(11, 19);
+    const time = `${formatTime(Date.now()).slice(11, 19)} ${formatTimeZone(Date.now())}`;
     if (last.current !== undefined) setText(`Node ${leaderId} replaced node ${last.current} as the leader at ${time}.`);
     last.current = leaderId;
   }, [leaderId]);

@@ -167,9 +167,7 @@ function PreviewForm({ preview: { results = [], membersFenced = 0 }, action, onB
               <th scope="col" class="number">
                 New offset
               </th>
-              <th scope="col" class="number">
-                Change
-              </th>
+              <th scope="col">Effect</th>
             </tr>
           </thead>
           <tbody>
@@ -182,7 +180,7 @@ function PreviewForm({ preview: { results = [], membersFenced = 0 }, action, onB
       <ErrorMessage error={action.error} />
       <p class="buttons">
         <button type="submit" class="dangerous" disabled={action.isRunning || results.length === 0}>
-          Reset {countOf(results.length, 'partition')}
+          Reset offsets
         </button>
         <button type="button" onClick={onBack}>
           Back
@@ -212,7 +210,14 @@ function ResetRow({ result, name }: { readonly result: OffsetReset; readonly nam
           onInput={(event) => setOffset(event.currentTarget.valueAsNumber || 0)}
         />
       </td>
-      <td class="number">{before === undefined ? '–' : `${change > 0 ? '+' : ''}${formatCount(change)}`}</td>
+      <td>
+        <span class="wrapped">{before === undefined ? '–' : effectText(change)}</span>
+      </td>
     </tr>
   );
+}
+
+function effectText(change: number): string {
+  if (change === 0) return 'no change';
+  return `${countOf(Math.abs(change), 'record is', 'records are')} ${change < 0 ? 'read again' : 'skipped'}`;
 }

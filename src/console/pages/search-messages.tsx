@@ -45,7 +45,7 @@ export function SearchedMessages({ topic, view }: ViewProps): JSX.Element {
     <>
       <MessageActions topic={topic} view={view} messages={messages} selection={matchesText(state)} onProduced={start}>
         <button type="button" onClick={isRunning ? stop : start}>
-          {isRunning ? 'Stop the search' : 'Search again'}
+          {isRunning ? 'Stop the search' : 'Reload'}
         </button>
       </MessageActions>
       <SearchProgress state={state} />

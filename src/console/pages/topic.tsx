@@ -92,18 +92,24 @@ const partitionColumns: readonly Column<PartitionRow>[] = [
 
 function Replicas({ partition }: { readonly partition: Partition }): JSX.Element {
   const { replicas = [], inSyncIds = [], asideIds = [], targetIds = [] } = partition;
+  const ids = replicas.map(({ brokerId }) => int(brokerId));
+  const working = ids.filter((id) => !asideIds.includes(id));
+  const lists = [
+    { kind: 'good', name: 'In sync', ids: working.filter((id) => inSyncIds.includes(id)) },
+    { kind: 'warning', name: 'Not in sync', ids: working.filter((id) => !inSyncIds.includes(id)) },
+    { kind: 'critical', name: 'Failed', ids: ids.filter((id) => asideIds.includes(id)) },
+    { kind: 'notice', name: 'Moving to', ids: targetIds },
+  ] as const;
   return (
-    <>
-      {replicas.map(({ brokerId = 0 }) => {
-        const state = asideIds.includes(brokerId) ? 'failed' : inSyncIds.includes(brokerId) ? '' : 'not in sync';
-        return (
-          <span key={brokerId} class="replica">
-            {brokerId} {state !== '' && <Badge kind={state === 'failed' ? 'critical' : 'warning'}>{state}</Badge>}
-          </span>
-        );
-      })}
-      {targetIds.length > 0 && <Badge kind="notice">moving to {targetIds.join(', ')}</Badge>}
-    </>
+    <span class="replicas">
+      {lists
+        .filter((list) => list.ids.length > 0)
+        .map((list) => (
+          <Badge key={list.name} kind={list.kind}>
+            {list.name}: {list.ids.join(', ')}
+          </Badge>
+        ))}
+    </span>
   );
 }
 
@@ -124,7 +130,7 @@ function PartitionsTab({ topic, reload }: TopicActionProps): JSX.Element {
       <Facts
         facts={{
           Partitions: formatCount(rows.length),
-          Offsets: formatCount(sum(({ startOffset, endOffset }) => int(endOffset) - int(startOffset))),
+          'Records (at most)': formatCount(sum(({ startOffset, endOffset }) => int(endOffset) - int(startOffset))),
           'Size of the leaders': formatBytes(sum(({ sizeBytes }) => int(sizeBytes))),
           'Size of all replicas': formatBytes(logs.reduce((total, { sizeBytes }) => total + int(sizeBytes), 0)),
         }}
