@@ -35,7 +35,7 @@ function BrokerState({ broker }: { readonly broker: Broker }) {
 const brokerColumns: readonly Column<Broker>[] = [
   {
     title: 'Broker',
-    width: 5,
+    width: 4,
     cell: ({ brokerId = 0 }) => <a href={addressOf(['brokers', `${brokerId}`])}>{brokerId}</a>,
   },
   { title: 'State', width: 11, cell: (broker) => <BrokerState broker={broker} /> },
@@ -54,7 +54,7 @@ const brokerColumns: readonly Column<Broker>[] = [
     cell: ({ replicaCount }) => formatCount(int(replicaCount)),
   },
   { title: 'Address for Kafka clients', width: 11, cell: ({ kafkaEndpoint = '' }) => kafkaEndpoint || 'none' },
-  { title: 'Address for Odradek clients', width: 11, cell: ({ apiEndpoint }) => apiEndpoint },
+  { title: 'Address for Odradek clients', width: 12, cell: ({ apiEndpoint }) => apiEndpoint },
 ];
 
 const rackColumn: Column<Broker> = { title: 'Rack', width: 5, isOptional: true, cell: ({ rack = '' }) => rack || '–' };
@@ -126,7 +126,9 @@ function diskText({ value }: Loaded<LogDirs>, id: number): string {
   if (dirs.length === 0) return '–';
   const used = dirs.reduce((sum, { sizeBytes }) => sum + int(sizeBytes), 0);
   const free = dirs.map(({ freeBytes }) => freeBytes).find((bytes) => bytes !== undefined);
-  return `${formatBytes(used)} used${free === undefined ? '' : `, ${formatBytes(int(free))} free`}`;
+  const parts = [`${formatBytes(used)} used`, ...(free === undefined ? [] : [`${formatBytes(int(free))} free`])];
+  // With no-break spaces, a line can end only after the comma.
+  return parts.map((part) => part.replaceAll(' ', '\u00a0')).join(', ');
 }
 
 interface BrokerActionsProps {
