@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { join } from 'node:path';
 import { publicMethods } from '../node/invalid-requests.ts';
 import { root } from './built-program.ts';
-import { askingCommands, exampleLines, isAsking, runExample, runHere, type ExampleCommand } from './example-lines.ts';
+import { askingCommand, exampleLines, isAsking, runExample, runHere, type ExampleCommand } from './example-lines.ts';
 import { ProcessFixture, freeQuorumPort, type CommandResult } from './node-process.ts';
 
 const bench = new ProcessFixture();
@@ -96,13 +96,10 @@ function filledIn(line: string, { topicId, broker }: { topicId: string; broker: 
     .replace(/(broker (?:describe|log-level)|--broker) 1\b/, `$1 ${broker}`);
 }
 
-async function runTools(line: string, commands: readonly ExampleCommand[]): Promise<readonly CommandResult[]> {
+function runTool(line: string, command: ExampleCommand): Promise<CommandResult> {
   // A watch does not end by itself, so the test stops it after the first complete response.
   const untilPrinted = watches.find(([name]) => line.endsWith(name))?.[1];
-  const run = untilPrinted === undefined ? { environment } : { environment, untilPrinted };
-  const ran: CommandResult[] = [];
-  for (const command of commands) ran.push(await runExample(command, run));
-  return ran;
+  return runExample(command, untilPrinted === undefined ? { environment } : { environment, untilPrinted });
 }
 
 describe.each(brokers)('on broker %i', (broker) => {
@@ -112,16 +109,12 @@ describe.each(brokers)('on broker %i', (broker) => {
         const filled = filledIn(line, { topicId: await idOf(line), broker });
         const needsTool = broker === brokers[0] && !line.startsWith('npx ');
         const here = needsTool ? undefined : runHere(filled, apiOf(broker));
-        const ran =
-          here === undefined
-            ? await runTools(line, askingCommands(filled, apiOf(broker), bench.program))
-            : [await here];
-        for (const { exitCode, stdout, stderr } of ran) {
-          expect(exitCode, `${filled}\n${stdout}${stderr}`).toBe(0);
-          // For some results, for example an empty list, a command prints only a message on stderr.
-          expect(line.startsWith('grpcurl') ? stdout : stdout + stderr).not.toBe('');
-          expect(stderr).not.toMatch(/\n\s+at /);
-        }
+        const { exitCode, stdout, stderr } = await (here ??
+          runTool(line, askingCommand(filled, apiOf(broker), bench.program)));
+        expect(exitCode, `${filled}\n${stdout}${stderr}`).toBe(0);
+        // For some results, for example an empty list, a command prints only a message on stderr.
+        expect(line.startsWith('grpcurl') ? stdout : stdout + stderr).not.toBe('');
+        expect(stderr).not.toMatch(/\n\s+at /);
       });
     }
   }

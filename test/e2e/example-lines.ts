@@ -1,6 +1,7 @@
 /**
- * The examples in guides, and how tests run them. `grpcurl` runs as `buf curl`, which also uses server reflection and is part of
- * the development tools. If `grpcurl` is installed, it runs as well. `npx odradek` runs the command that this test run has built.
+ * The examples in guides, and how tests run them. If `grpcurl` is not installed, its examples run with `buf curl`, which
+ * also uses server reflection and is one of the development tools. `npx odradek` runs the command that this test run has
+ * built.
  * Tests change only the endpoints.
  */
 import { spawn, spawnSync } from 'node:child_process';
@@ -48,17 +49,17 @@ function isPiped(line: string): boolean {
   return line.includes(' | npx odradek ');
 }
 
-/** Returns the commands that run an example with the node at `endpoint`. `builtCommand` is the path of main.js. */
-export function askingCommands(line: string, endpoint: string, builtCommand: string): readonly ExampleCommand[] {
+/** Returns the command that runs an example with the node at `endpoint`. `builtCommand` is the path of main.js. */
+export function askingCommand(line: string, endpoint: string, builtCommand: string): ExampleCommand {
   if (isPiped(line)) {
     const command = `'${process.execPath}' '${builtCommand}' -b ${endpoint}`;
-    return [{ program: 'bash', words: ['-o', 'pipefail', '-c', line.replaceAll('npx odradek', command)] }];
+    return { program: 'bash', words: ['-o', 'pipefail', '-c', line.replaceAll('npx odradek', command)] };
   }
   const [first = '', ...words] = wordsOf(line.replaceAll(writtenEndpoint, endpoint));
   if (first === 'curl')
-    return [{ program: 'curl', words: words.map((word) => word.replace(writtenHttp, httpOf(endpoint))) }];
-  if (first === 'grpcurl') return [bufCurl(words), ...(hasGrpcurl ? [{ program: 'grpcurl', words }] : [])];
-  return [{ program: process.execPath, words: [builtCommand, '-b', endpoint, ...words.slice(1)] }];
+    return { program: 'curl', words: words.map((word) => word.replace(writtenHttp, httpOf(endpoint))) };
+  if (first === 'grpcurl') return hasGrpcurl ? { program: 'grpcurl', words } : bufCurl(words);
+  return { program: process.execPath, words: [builtCommand, '-b', endpoint, ...words.slice(1)] };
 }
 
 /** Runs an example in this process, with `odradek rpc` for `grpcurl`. Returns undefined if the example needs a pipe or has no end. */

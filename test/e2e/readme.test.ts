@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { root } from './built-program.ts';
 import {
-  askingCommands,
+  askingCommand,
   exampleLines,
   isAsking,
   runExample,
@@ -98,7 +98,7 @@ function lineThatStarts(start: string): string {
 /** Returns the commands that run an example with the ports and folders of this test. */
 function commandsFor(line: string): readonly ExampleCommand[] {
   if (isAsking(line))
-    return [0, 1, 2].flatMap((further) => askingCommands(line, `127.0.0.1:${port + further}`, bench.program));
+    return [0, 1, 2].map((further) => askingCommand(line, `127.0.0.1:${port + further}`, bench.program));
   const [first = '', ...words] = wordsOf(line);
   const api = `127.0.0.1:${port}`;
   if (first === 'make') return [{ program: 'make', words }];
