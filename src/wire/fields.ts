@@ -8,7 +8,7 @@ import type { Codec, Undecodable } from '../ports/codec.ts';
 import protobuf from './protobuf-runtime.ts';
 
 interface MessageType<Wire> {
-  decode(bytes: Uint8Array | protobuf.Reader): Wire;
+  decode(bytes: Uint8Array): Wire;
 }
 
 export interface EncodableType<Properties, Wire> extends MessageType<Wire> {
@@ -49,7 +49,7 @@ export function messageCodec<Properties, Wire, Value>(
 function withFieldLimit<Wire>(type: MessageType<Wire>, fieldsMax: number): MessageType<Wire> {
   return {
     decode(bytes) {
-      const reader = protobuf.Reader.create(bytes as Uint8Array);
+      const reader = protobuf.Reader.create(bytes);
       const readTag = reader.tag.bind(reader);
       let fields = 0;
       reader.tag = () => {
@@ -57,7 +57,8 @@ function withFieldLimit<Wire>(type: MessageType<Wire>, fieldsMax: number): Messa
         if (fields > fieldsMax) throw new RangeError(`the message has more than ${fieldsMax} fields`);
         return readTag();
       };
-      return type.decode(reader);
+      // The generated code also accepts a reader. `MessageType` omits it, because users lack the types of protobufjs.
+      return type.decode(reader as object as Uint8Array);
     },
   };
 }
