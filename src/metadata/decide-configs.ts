@@ -63,7 +63,10 @@ function findGroupProblem(image: MetadataImage, group: ConfigResource): Metadata
 export function checkConfigChanges(
   changes: readonly ConfigChange[],
   scope: ConfigScope,
+  partitionCount = 1,
 ): Result<void, MetadataRefusal> {
+  const { configValueLengthMax, configValueLengthPerPartitionMax } = metadataLimits;
+  const lengthMax = Math.min(configValueLengthMax, configValueLengthPerPartitionMax * Math.max(1, partitionCount));
   const names = new Set<string>();
   for (const { name, value } of changes) {
     if (names.has(name))
@@ -74,6 +77,10 @@ export function checkConfigChanges(
     const scopes = (definition ?? kafkaConfig)?.scopes;
     if (scopes === undefined) return refused({ type: 'unknown-config', name });
     if (!scopes.includes(scope)) return refused({ type: 'config-not-settable', name, scopes });
+    if (value !== undefined && value.length > lengthMax) {
+      const why = `the value of the config ${name} has ${value.length} characters, but only ${lengthMax} are allowed`;
+      return refused({ type: 'invalid', field: 'configs', why });
+    }
     if (kafkaConfig?.format.test(value ?? kafkaConfig.defaultValue) === false)
       return refused({ type: 'invalid-config', name, value: value ?? '', why: `of the type ${kafkaConfig.type}` });
     if (definition === undefined) continue;

@@ -148,12 +148,11 @@ export function decideCreateTopic(image: MetadataImage, command: CreateTopic, co
     if (command.ifNotExists) return ok({ answer: createdAnswer(existing, true), records: [] });
     return refused({ type: 'topic-exists', name, topicId: existing.topicId });
   }
-  const areConfigs = checkConfigChanges(configs, 'topic');
+  const partitionCount =
+    command.partitionCount ?? (assignments.length || Number(configValue(image, cluster, 'num.partitions')));
+  const areConfigs = checkConfigChanges(configs, 'topic', partitionCount);
   if (!areConfigs.ok) return areConfigs;
-  const count = checkPartitionCount(image, {
-    wanted: command.partitionCount ?? (assignments.length || Number(configValue(image, cluster, 'num.partitions'))),
-    existing: 0,
-  });
+  const count = checkPartitionCount(image, { wanted: partitionCount, existing: 0 });
   if (!count.ok) return count;
   const replicationFactor = command.replicationFactor ?? assignments[0]?.length ?? defaultReplicationFactor(image);
   const mayUseFenced = command.replicationFactor === undefined;
@@ -177,9 +176,9 @@ export function decideUpdateTopic(image: MetadataImage, command: UpdateTopic, co
   if (!found.ok) return found;
   const topic = found.value;
   const { configs, assignments } = command;
-  const areConfigs = checkConfigChanges(configs, 'topic');
-  if (!areConfigs.ok) return areConfigs;
   const existing = topic.partitions.length;
+  const areConfigs = checkConfigChanges(configs, 'topic', existing);
+  if (!areConfigs.ok) return areConfigs;
   const count = checkPartitionCount(image, { wanted: command.partitionCount ?? existing, existing });
   if (!count.ok) return count;
   const replicationFactor = command.replicationFactor ?? replicationFactorOf(topic);

@@ -29,6 +29,10 @@ export const metadataLimits = {
   credentialsMax: 10_000,
   quotasMax: 10_000,
   groupsWithConfigsMax: 10_000,
+  /** Kafka has the same limit. */
+  configValueLengthMax: 32_767,
+  /** Only lists of replicas need long values. This limit keeps the configs of all topics together small. */
+  configValueLengthPerPartitionMax: 256,
   quotaBytesPerSecondMin: 1024,
   iterationsMin: 4096,
   iterationsMax: 16_384,

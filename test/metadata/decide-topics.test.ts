@@ -65,6 +65,14 @@ describe('a topic is created', () => {
     expect(stage.request(createTopic('a'))).toMatchObject({ type: 'too-few-brokers', wanted: 3, available: 1 });
   });
 
+  test('with a long config value only if it has many partitions, so that configs cannot fill the metadata', () => {
+    const stage = threeBrokers();
+    const configs = [{ name: 'leader.replication.throttled.replicas', value: `${'0:1,'.repeat(100)}0:1` }];
+    expect(stage.request(createTopic('a', { configs }))).toMatchObject({ type: 'invalid', field: 'configs' });
+    expect(stage.request(createTopic('a', { configs, partitionCount: 2 }))).toMatchObject({ partitionCount: 2 });
+    expect(stage.request(updateTopic('a', { configs }))).toMatchObject({ type: 'topic-updated' });
+  });
+
   test('M6: with a new topic id when a deleted name is used again', () => {
     const stage = threeBrokers();
     stage.request(createTopic('a', { configs: [{ name: 'retention.ms', value: '5' }] }));
