@@ -605,9 +605,13 @@ function longestRebalanceMs(members: ClassicState['members']): number {
   return Math.max(0, ...Array.from(members.values(), ({ rebalanceMs }) => rebalanceMs));
 }
 
+/** The group record needs up to this number of bytes for a protocol, in addition to its name and its metadata. */
+const protocolOverheadBytes = 16;
+
 function metadataBytes({ clientId, host, instanceId = '', protocols }: ClassicMember): number {
   const textLength = clientId.length + host.length + instanceId.length;
-  return 3 * textLength + sumOf(protocols, ({ name, ownedMetadata }) => 3 * name.length + ownedMetadata.length);
+  const protocolBytes = sumOf(protocols, ({ name, ownedMetadata }) => 3 * name.length + ownedMetadata.length);
+  return 3 * textLength + protocolBytes + protocolOverheadBytes * protocols.length;
 }
 
 function sumOf<Item>(items: Iterable<Item>, valueOf: (item: Item) => number): number {

@@ -145,6 +145,8 @@ function checkSpec(spec: MemberSpec, { limits }: DecideContext): GroupRefusal | 
   const { sessionMsMin, sessionMsMax, revocationMsMax } = limits;
   const { topics, sessionMs, revocationMs } = spec;
   if (topics.length > limits.topicsPerMemberMax) return limitReached(limits, 'topicsPerMemberMax');
+  const length = topics.reduce((sum, topic) => sum + topic.length, 0);
+  if (length > limits.subscriptionLengthMax) return limitReached(limits, 'subscriptionLengthMax');
   for (const topic of topics) {
     const regex = regexIn(topic);
     const parsed = regex === undefined ? undefined : TopicRegex.parse(regex);

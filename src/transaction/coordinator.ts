@@ -287,7 +287,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       startedMs: isOngoing ? known.startedMs : wallMs,
       changedMs: wallMs,
     };
-    const { participantsMax: max } = this.#limits;
+    const { participantsMax: max, groupsMax } = this.#limits;
+    if (next.groups.length > groupsMax) return refused({ type: 'limit-reached', limit: 'groupsMax', max: groupsMax });
     if (next.partitions.length + next.groups.length > max)
       return refused({ type: 'limit-reached', limit: 'participantsMax', max });
     this.#put(transactionalId, next);

@@ -331,6 +331,8 @@ test('a member whose metadata would not fit into the group record cannot join', 
   const group = new ClassicHarness({ topics: topicsWith({ orders: 1 }), limits });
   const large = [{ name: 'range', ownedMetadata: new Uint8Array(1_000) }];
   expect(group.resultOf(group.join('a', { protocols: large }))).toBe('limit-reached');
+  const empty = Array.from({ length: 500 }, () => ({ name: '', ownedMetadata: new Uint8Array(0) }));
+  expect(group.resultOf(group.join('a', { protocols: empty }))).toBe('limit-reached');
   const joined = group.generationOf(group.join('a'));
   expect(group.resultOf(group.sync(joined, { a: 'x'.repeat(1_001) }))).toBe('limit-reached');
 });

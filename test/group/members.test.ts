@@ -275,3 +275,10 @@ test('a regular expression matches an internal topic only if it contains the nam
   expect(numbersIn(join('.*').assigned)).toEqual([0]);
   expect(numbersIn(join('(orders|__consumer_offsets)').assigned)).toEqual([0, 0, 1]);
 });
+
+test('a member whose topic names would not fit into its record cannot join', () => {
+  const stage = new CoordinatorHarness();
+  const topics = Array.from({ length: 100 }, (_, at) => `${at}-${'x'.repeat(9_000)}`);
+  const outcome = stage.callAndExpectAnswer(heartbeat('a', 0, { spec: spec({ topics }) }));
+  expect(outcome).toMatchObject({ problem: { type: 'limit-reached', limit: 'subscriptionLengthMax' } });
+});

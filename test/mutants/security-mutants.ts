@@ -806,4 +806,22 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/transaction/coordinator.test.ts'],
     breaks: /reserved for markers/,
   },
+  {
+    id: 'SEC98',
+    bug: 'a coordinator writes a part of a change if one of its records is too large',
+    file: 'src/broker/coordinator/log.ts',
+    find: "if (outcome !== 'appended') return undefined;",
+    replace: '',
+    tests: ['test/broker/coordinator/log.test.ts'],
+    breaks: /does not fit into a batch is refused/,
+  },
+  {
+    id: 'SEC99',
+    bug: 'a user that can create topics fills the metadata with long config values',
+    file: 'src/metadata/decide-configs.ts',
+    find: 'value.length > lengthMax',
+    replace: 'value.length > configValueLengthMax',
+    tests: ['test/metadata/decide-topics.test.ts'],
+    breaks: /configs cannot fill the metadata/,
+  },
 ];

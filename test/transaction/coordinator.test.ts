@@ -2,7 +2,7 @@
  * Tests of the transaction coordinator.
  */
 import { expect, test } from 'vitest';
-import { producerId } from '../../src/base/ids.ts';
+import { groupId, producerId } from '../../src/base/ids.ts';
 import { firstId, group, partitionOf, TestTransactions } from './coordinator-harness.ts';
 
 const refusedAs = (type: string) => ({ type: 'refused', problem: { type } });
@@ -347,4 +347,12 @@ test('an operator aborts an open transaction, and the producer is fenced', () =>
   expect(stage.call({ type: 'end', ...producer, outcome: 'commit' })).toMatchObject(refusedAs('producer-fenced'));
   stage.applyOutcome();
   expect(abort()).toMatchObject({ answer: { producer: { phase: 'complete-abort', producerEpoch: 1 } } });
+});
+
+test('a transaction cannot contain more groups than fit into its record', () => {
+  const stage = new TestTransactions();
+  stage.init('app');
+  const groups = Array.from({ length: 1_001 }, (_, at) => groupId(`group-${at}`));
+  expect(stage.add('app', 0, [], groups.slice(1))).toMatchObject(done);
+  expect(stage.add('app', 0, [], groups)).toMatchObject({ problem: { type: 'limit-reached', limit: 'groupsMax' } });
 });

@@ -1,7 +1,6 @@
 /**
  * Reads and writes the records of a coordinator in one partition of its internal topic.
  */
-import { assert } from '../../base/assert.ts';
 import { leaderEpoch, offset, type LeaderEpoch, type Offset } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import type { EncodedEntry } from '../../group/records.ts';
@@ -94,7 +93,9 @@ export class CoordinatorLog<Entry extends { readonly type: string }> {
   }
 
   async write(entries: readonly Entry[]): Promise<ProduceOutcome['type']> {
-    const outcomes = await Promise.all(this.#batchesOf(entries).map((batch) => this.#produce(batch)));
+    const batches = this.#batchesOf(entries);
+    if (batches === undefined) return 'refused';
+    const outcomes = await Promise.all(batches.map((batch) => this.#produce(batch)));
     // A write can consist of several batches. If their outcomes differ, the log may contain only a part of the write.
     const [first] = outcomes;
     if (first === undefined || outcomes.every((outcome) => outcome === first)) return first ?? 'done';
@@ -119,18 +120,23 @@ export class CoordinatorLog<Entry extends { readonly type: string }> {
     if (cursor.value.problem !== undefined) state.unreadableCount += 1;
   }
 
-  #batchesOf(entries: readonly Entry[]): Uint8Array[] {
+  /**
+   * Returns undefined if a record is too large for a batch. The limits of the coordinators should prevent such records.
+   * But clients choose the contents, so a missing limit must not end the broker.
+   */
+  #batchesOf(entries: readonly Entry[]): Uint8Array[] | undefined {
     const { codec, clock } = this.#options;
     const encoder = new BatchEncoder({ batchBytesTarget, batchBytesMax: coordinatorBatchBytesMax });
     const batches: Uint8Array[] = [];
     const timestampMs = Math.floor(clock.wallMs());
     for (const entry of entries) {
       const record = { ...codec.encode(entry), timestampMs };
-      if (encoder.append(record) === 'appended') continue;
-      batches.push(encoder.finishOwned());
-      assert(encoder.append(record) === 'appended', 'the record of a coordinator must fit into one batch', {
-        type: entry.type,
-      });
+      let outcome = encoder.append(record);
+      if (outcome === 'batch-full') {
+        batches.push(encoder.finishOwned());
+        outcome = encoder.append(record);
+      }
+      if (outcome !== 'appended') return undefined;
     }
     return [...batches, encoder.finishOwned()];
   }

@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { groupEpoch, groupId } from '../../../src/base/ids.ts';
 import { leaderEpoch } from '../../../src/base/positions.ts';
-import { CoordinatorLog } from '../../../src/broker/coordinator/log.ts';
+import { coordinatorBatchBytesMax, CoordinatorLog } from '../../../src/broker/coordinator/log.ts';
+import type { PartitionHandle } from '../../../src/broker/partition-handles.ts';
 import type { GroupLogEntry } from '../../../src/group/records.ts';
 import { groupLogCodec } from '../../../src/wire/internal/group-records.ts';
 import { ReplicaHarness } from '../replication/replica-harness.ts';
@@ -42,4 +43,22 @@ test('a coordinator loads its groups although a part of the only group log is da
   expect(loaded).toMatchObject({ ok: true, value: { recordCount: 2, unreadableCount: 1 } });
   expect(groups).toEqual(['first', 'third']);
   expect(stage.bugs).toEqual([]);
+});
+
+test('a write with a record that does not fit into a batch is refused, and writes none of its records', async () => {
+  const [tooLarge, largeValue] = [entryOf('large'), new Uint8Array(coordinatorBatchBytesMax)];
+  const produce = vi.fn<PartitionHandle['produce']>();
+  const log = new CoordinatorLog({
+    partitionHandle: { produce } as object as PartitionHandle,
+    leaderEpoch: leaderEpoch(0),
+    codec: {
+      ...groupLogCodec,
+      encode: (entry) => ({ ...groupLogCodec.encode(entry), ...(entry === tooLarge && { value: largeValue }) }),
+    },
+    clock: { monotonicMs: () => 0, wallMs: () => 0 },
+    isOnlyReplica: () => true,
+  });
+  expect(await log.write([tooLarge])).toBe('refused');
+  expect(await log.write([entryOf('small'), tooLarge])).toBe('refused');
+  expect(produce).not.toHaveBeenCalled();
 });
