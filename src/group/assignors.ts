@@ -92,7 +92,7 @@ function leastLoaded(members: readonly MemberAssignment[]): MemberAssignment {
 
 /**
  * Assigns the same number of partitions to each member if possible, and moves as few partitions as possible. When a
- * member joins, only the partitions that it gets are moved.
+ * member joins, partitions move only to the new member.
  */
 export const assignBalanced: Assignor = (assignees) => assignEvenly(assignees).build();
 
@@ -109,8 +109,7 @@ export const assignByRack: Assignor = (assignees) => {
 
 /**
  * Moves partitions to members that have a replica of the partition in their own rack. Returns false if no partition has
- * moved. The loop of the caller ends, because every move increases the number of partitions with a replica in the rack
- * of their member.
+ * moved. After every move, more partitions have a replica in their owner's rack. So the caller's loop always ends.
  */
 function preferNearReplicas(builder: AssignmentBuilder): boolean {
   let hasMoved = false;
@@ -160,8 +159,8 @@ function balance(builder: AssignmentBuilder): boolean {
 
 /**
  * Gives a partition to a member that has a replica of the partition in its own rack. If this member has at least as
- * many partitions as the current owner, the two members swap partitions. In this swap, the member does not give up a
- * partition with a replica in its own rack, unless the rack of the other member also has a replica of this partition.
+ * many partitions as the current owner, the two members swap partitions. If the other partition has a replica in this
+ * member's rack, it must also have one in the rack of its new owner.
  */
 function moveToNearReplica(
   builder: AssignmentBuilder,
@@ -217,7 +216,7 @@ export const assignRange: Assignor = (assignees) => {
 
 /**
  * Returns the position of the member that gets the partition, in the sorted list of members. If the partitions cannot
- * be divided evenly, the first members in the list get one partition more.
+ * be divided evenly, the first members in the list get one extra partition.
  */
 function positionOf(partition: number, partitionCount: number, members: number): number {
   const share = Math.floor(partitionCount / members);

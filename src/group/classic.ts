@@ -34,8 +34,8 @@ export interface ClassicAnswer {
   readonly callId: number;
   readonly groupId: GroupId;
   /**
-   * The session timeout of this member starts again when the coordinator sends this answer. Undefined if the request
-   * did not come from a member.
+   * The session timeout of this member starts again when the coordinator sends this answer. The field is undefined if
+   * the request did not come from a member.
    */
   readonly memberId: MemberId | undefined;
   readonly decided: Result<GroupAnswer, GroupRefusal>;
@@ -120,7 +120,10 @@ export class ClassicGroups {
     return this.#collectAnswers(groupId, () => this.#remove(groupId, memberIds, context));
   }
 
-  /** Ends the rebalance steps whose deadlines have passed, and continues the rebalances of the previous coordinator. */
+  /**
+   * Ends the rebalance steps whose deadlines have passed, and continues the rebalances that the previous coordinator
+   * started.
+   */
   tick(context: ClassicContext): readonly ClassicAnswer[] {
     const { nowMs, edit } = context;
     for (const [memberId, expiresMs] of this.#unusedIds) if (nowMs >= expiresMs) this.#unusedIds.delete(memberId);
@@ -263,8 +266,8 @@ export class ClassicGroups {
   }
 
   /**
-   * A process that joins with the instance id of an earlier member gets a new member id, and takes over the assignment
-   * of the earlier member. The group rebalances only if the protocol changes or if a rebalance has already started.
+   * If a process joins with the instance id of an earlier member, it gets a new member id and takes over that member's
+   * assignment. The group rebalances only if the protocol changes or if a rebalance has already started.
    */
   #replaceStaticMember(callId: number, command: JoinClassic, previousId: MemberId, context: ClassicContext): void {
     const { groupId, newMemberId, instanceId = '', canSkipAssignment } = command;
@@ -288,7 +291,7 @@ export class ClassicGroups {
     if (this.isRebalancing(groupId) || classic.phase !== 'stable' || !keepsProtocol)
       return this.#addJoin(callId, newMemberId, command, context);
     const generation = generationFor(next, newMemberId);
-    // A client without KIP-814 would compute a new assignment if the response showed that this client is the leader.
+    // A client without KIP-814 must not learn that it is the leader, because it would compute a new assignment.
     const isHidden = leader === newMemberId && !canSkipAssignment;
     const answer = isHidden ? { ...generation, leader: previousId, members: [] } : generation;
     return this.#answer({ callId, groupId, memberId: newMemberId }, ok(answer));
@@ -388,7 +391,10 @@ export class ClassicGroups {
     this.#completeIfReady(groupId, context);
   }
 
-  /** Continues a rebalance that the previous coordinator started, or that was reverted because its write failed. */
+  /**
+   * Continues an interrupted rebalance. Either the previous coordinator started the rebalance, or a failed write
+   * reverted it.
+   */
   #resume(groupId: GroupId, { epoch, classic }: GroupState, context: ClassicContext): void {
     const activity = this.#activityOf(groupId);
     if (classic === undefined || classic.members.size === 0 || activity.rebalance !== undefined) return;
@@ -438,8 +444,8 @@ function nextMembers(
 }
 
 /**
- * Returns the members of the next generation: all members that have joined in time, and each late static member that
- * supports a protocol of the other members.
+ * Returns the members of the next generation. All members that have joined in time are included. A late static member
+ * is included if it supports a protocol that the others support.
  */
 function selectMembers(
   late: readonly (readonly [MemberId, ClassicMember])[],
@@ -508,8 +514,8 @@ function commonProtocols(members: Iterable<ClassicMember>): readonly string[] {
 
 /**
  * Returns true if the JoinGroup request changes nothing, so that the coordinator can answer with the current
- * generation. If the leader joins again after it has sent the assignment, the function returns false, because this
- * request starts a rebalance.
+ * generation. Returns false if the leader joins again after it has sent the assignment, because that request starts a
+ * rebalance.
  */
 function hasCurrentGeneration({ classic }: GroupState, memberId: MemberId, { protocols }: JoinClassic): boolean {
   const member = classic?.members.get(memberId);
@@ -576,8 +582,8 @@ export function removeClassicMembers(context: Pick<ClassicContext, 'edit' | 'wal
 }
 
 /**
- * Stores the group with only the given members. Its phase becomes `preparing`, so that a new coordinator knows that
- * these members must join again.
+ * Stores the group with only the given members. The group's phase becomes `preparing`, so that a new coordinator knows
+ * that these members must join again.
  */
 function putRemaining(
   { edit, wallMs }: Pick<ClassicContext, 'edit' | 'wallMs'>,

@@ -52,15 +52,15 @@ export interface Heartbeat {
   /** Undefined if the member accepts the assignor of the group. */
   readonly assignor: AssignorName | undefined;
   /**
-   * Partitions that the member owns, including the partitions that it has to revoke. Undefined if the partitions have
-   * not changed since the previous heartbeat.
+   * Partitions that the member owns, including the partitions that it has to revoke. The field is undefined if the
+   * partitions have not changed since the previous heartbeat.
    */
   readonly owned: PartitionSet | undefined;
-  /** Kafka clients send their instance id with each heartbeat, and other clients only in `spec`. */
+  /** Kafka clients send their instance id with each heartbeat. Other clients send it only in `spec`. */
   readonly instanceId?: string | undefined;
   /**
    * If false, the coordinator rejects a new member while another member with the same instance id is running.
-   * Otherwise, the new member fences the running member. Requests of Kafka clients always have the value false.
+   * Otherwise, the new member fences the running member. For Kafka clients, this field is always false.
    */
   readonly fencesInstance?: boolean | undefined;
   /** Maximum time for which the coordinator may delay the response while the assignment does not change. */
@@ -72,7 +72,10 @@ export interface LeaveGroup {
   readonly groupId: GroupId;
   readonly memberId: MemberId;
   readonly instanceId?: string | undefined;
-  /** True if a static member stops, but keeps its partitions until it starts again or its session times out. */
+  /**
+   * True if a static member stops temporarily. The member keeps its partitions until it starts again or its session
+   * times out.
+   */
   readonly isTemporary?: boolean | undefined;
 }
 
@@ -82,7 +85,10 @@ export type ClassicCommand = JoinClassic | SyncClassic | ClassicHeartbeat | Leav
 export interface JoinClassic extends Omit<ClassicMember, 'ownedAssignment'> {
   readonly type: 'join-classic';
   readonly groupId: GroupId;
-  /** Undefined if the client has no member id yet. The coordinator then gives the new member the id `newMemberId`. */
+  /**
+   * This field is undefined if the client has no member id yet. In that case, the coordinator gives the new member the
+   * id `newMemberId`.
+   */
   readonly memberId: MemberId | undefined;
   readonly newMemberId: MemberId;
   /**
@@ -101,7 +107,7 @@ interface ClassicMemberRef {
   readonly groupId: GroupId;
   readonly memberId: MemberId;
   readonly instanceId: string | undefined;
-  /** Kafka calls the group epoch the generation. */
+  /** "Generation" is Kafka's name for the group epoch. */
   readonly generation: GroupEpoch;
 }
 
@@ -110,7 +116,7 @@ export interface SyncClassic extends ClassicMemberRef {
   readonly type: 'sync-classic';
   readonly protocolType: string | undefined;
   readonly protocol: string | undefined;
-  /** Assignments of all members if the leader sends this request; otherwise empty. */
+  /** The leader sends the assignments of all members. Other members send an empty map. */
   readonly ownedAssignments: ReadonlyMap<MemberId, Uint8Array>;
 }
 
@@ -142,8 +148,8 @@ export interface CommitOffsets {
   readonly type: 'commit-offsets';
   readonly groupId: GroupId;
   /**
-   * Undefined if the client is not a member of the group. The coordinator accepts such a commit only while the group
-   * has no members.
+   * Undefined if the client is not a member of the group. The coordinator accepts a commit from a non-member only while
+   * the group has no members.
    */
   readonly member: CommittingMember | undefined;
   readonly offsets: readonly OffsetToCommit[];
@@ -155,9 +161,9 @@ export interface CommitInTransaction extends Omit<CommitOffsets, 'type'> {
   readonly producerId: ProducerId;
   readonly producerEpoch: number;
   /**
-   * Undefined in the first attempt. If the group rejects this attempt with the problem `unverified-transaction`, the
-   * broker asks the transaction coordinator whether the transaction is open. Then the broker repeats the request with
-   * the confirmed transaction.
+   * This field is undefined in the first attempt. The group may reject that attempt with `unverified-transaction`. In
+   * that case, the broker asks the transaction coordinator whether the transaction is open. Then the broker repeats the
+   * request with the confirmed transaction.
    */
   readonly verified: { readonly verification: number; readonly transaction: number } | undefined;
   /** If true, the group needs `verified` even if it already has offsets of the transaction. */
@@ -203,7 +209,9 @@ export interface ResetOffsets {
   readonly force: boolean;
 }
 
-/** `not-owned`: the member does not own the partition, or did not own it yet in the epoch that the commit contains. */
+/**
+ * `not-owned` means that the member does not own the partition, or that the commit's epoch is older than the ownership.
+ */
 export type CommitOutcome = 'committed' | 'not-owned';
 
 export type GroupAnswer =
@@ -219,8 +227,8 @@ export type GroupAnswer =
     }
   | { readonly type: 'classic-alive' }
   /**
-   * The problems are in the order of the members in the request. A problem is undefined if the member has left the
-   * group.
+   * `problems` has one entry for each member in the request, in the same order. An entry is undefined if the member has
+   * left the group.
    */
   | { readonly type: 'classic-left'; readonly problems: readonly (GroupRefusal | undefined)[] }
   | { readonly type: 'committed'; readonly outcomes: readonly CommitOutcome[] }
@@ -253,7 +261,7 @@ export interface ClassicGeneration {
   readonly protocolType: string;
   readonly protocol: string;
   readonly leader: MemberId;
-  /** In the response to the leader, all members of the group. Empty in the responses to other members. */
+  /** The response to the leader lists all members of the group. Other members get an empty list. */
   readonly members: readonly JoinedMember[];
   /** True if the group already has an assignment, and the leader must not compute a new assignment. */
   readonly isAssigned: boolean;
@@ -268,8 +276,8 @@ export interface GroupSummary {
   readonly groupId: GroupId;
   readonly state: GroupState;
   /**
-   * Type of the classic protocol, for example `consumer`. Undefined if the group has never had classic members, or if
-   * the coordinator now assigns the partitions of the group.
+   * Type of the classic protocol, for example `consumer`. It is undefined if the group has never had classic members,
+   * or if the coordinator now assigns the partitions of the group.
    */
   readonly protocolType: string | undefined;
   /** False if the group has never had members, and exists only because clients committed offsets. */
@@ -280,14 +288,14 @@ export interface GroupSummary {
   readonly group: Group | undefined;
 }
 
-/** `rebalancing`: at least one member has not reached its target assignment. */
+/** `rebalancing` means that at least one member has not reached its target assignment. */
 export type GroupState = 'empty' | 'stable' | 'rebalancing';
 
 /** The reason why the coordinator rejected a request. The request changed no state. */
 export type GroupRefusal =
   | { readonly type: 'group-not-found'; readonly groupId: GroupId }
   /**
-   * The session of the member timed out, the member revoked a partition too slowly, the member was removed, or it never
+   * The group does not contain this member. The member timed out, revoked a partition too slowly, was removed, or never
    * joined.
    */
   | { readonly type: 'unknown-member'; readonly memberId: string }
@@ -306,7 +314,7 @@ export type GroupRefusal =
   | { readonly type: 'other-protocol'; readonly members: number }
   /** The transaction coordinator must first confirm that the transaction is open (T5). */
   | { readonly type: 'unverified-transaction'; readonly verification: number }
-  /** A newer instance of the producer's program uses the transactional id. */
+  /** A newer instance of the producer's program has taken over the transactional id. */
   | { readonly type: 'fenced-producer' }
   | ClassicRefusal
   | { readonly type: 'invalid'; readonly field: string; readonly why: string }

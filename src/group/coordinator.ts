@@ -1,6 +1,6 @@
 /**
- * The coordinator of consumer groups: the core that handles the groups of one partition of the internal topic, while
- * its broker leads that partition.
+ * The coordinator of consumer groups. This core handles the groups of one partition of the internal topic. It runs
+ * while its broker leads that partition.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import type { GroupId, MemberId } from '../base/ids.ts';
@@ -75,8 +75,9 @@ interface DelayedHeartbeat {
 }
 
 /**
- * Repairs the groups after a write that was too large for one batch, if only a part of the write was committed before a
- * crash. No client got a response for an incomplete write, so the coordinator can choose any consistent result.
+ * A large write needs several batches, so a crash can leave it only partly committed. This function repairs the groups
+ * after such a crash. No client got a response for an incomplete write, so the coordinator can choose any consistent
+ * result.
  */
 function repairPartialWrites(edit: GroupEdit, wallMs: number): void {
   for (const group of edit.table.groups.values()) {
@@ -94,8 +95,8 @@ function repairPartialWrites(edit: GroupEdit, wallMs: number): void {
 }
 
 /**
- * G2: if two members own the same partition, the coordinator takes the partition away from the member that got it in
- * the higher epoch. This member does not know yet that it owns the partition.
+ * G2: if two members own the same partition, the later owner (by epoch) loses it. That member does not know yet that it
+ * owns the partition.
  */
 function repairOwners(edit: GroupEdit, { groupId, members }: Group): void {
   const firstEpochs = new Map<string, number>();
@@ -122,7 +123,7 @@ export interface CoordinatorStart {
   readonly limits?: GroupLimits;
   /**
    * Heartbeats that the previous coordinator received. If the log contains no valid lease of the previous coordinator,
-   * this field is undefined, and the session timeout of every member starts again.
+   * this field is undefined, and the session timer of every member restarts.
    */
   readonly previous?: PreviousHeartbeats | undefined;
 }
@@ -133,8 +134,8 @@ export const coordinatorTickMs = 250;
 const pauseMsMin = 4 * coordinatorTickMs;
 const offsetExpiryIntervalMs = 60_000;
 /**
- * The coordinator needs no new write to answer a heartbeat that arrives within this time after the start of the last
- * write. After this time, another broker may already have become the coordinator.
+ * Duration of the lease, from the start of the last write. A heartbeat that arrives during the lease needs no new
+ * write. After the lease, another broker may already have become the coordinator.
  */
 const leaseMs = 250;
 /** Clients with the classic protocol send at least this number of heartbeats per session. */
@@ -147,11 +148,10 @@ const classicTypes: ReadonlySet<GroupCommand['type']> = new Set<ClassicCommand['
 ]);
 
 /**
- * The coordinator decides each request immediately, based on a table that includes the decisions that are not committed
- * yet. The coordinator responds when its decision is committed (G6). If the log rejects a write, the coordinator
- * reverts the decisions in this write and all decisions after them. The coordinator completes a write before it returns
- * offsets. This write fails if another broker has replaced the coordinator, so the coordinator never returns old
- * offsets (G10).
+ * The coordinator decides each request immediately, based on a table that includes uncommitted decisions. The
+ * coordinator responds when its decision is committed (G6). If the log rejects a write, the coordinator reverts the
+ * decisions in this write and all decisions after them. The coordinator completes a write before it returns offsets.
+ * This write fails if another broker has taken over. So the coordinator never returns outdated offsets (G10).
  */
 export class GroupCoordinator implements StateMachine<CoordinatorEvent, CoordinatorEffect> {
   readonly #table: GroupTable;
@@ -171,8 +171,8 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
   /** Time at which the last committed write started. The write proves that this broker was the leader at this time. */
   #leadershipConfirmedMs = -Infinity;
   /**
-   * True if the coordinator must check the target assignments of all groups again, because the log has rejected a write
-   * that may have contained new target assignments.
+   * True if the coordinator must check the target assignments of all groups again. This is necessary after a rejected
+   * write, which may have contained new targets.
    */
   #hasOldTargets = false;
   #offsetsExpiredMs: number | undefined;
@@ -211,7 +211,7 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
 
   #start(moment: EventTime): void {
     this.#hasBegun = true;
-    // Verification numbers start at the current time in milliseconds, so they are higher than the numbers of an earlier
+    // Verification numbers start at the current time in milliseconds. So they are higher than those of any earlier
     // coordinator on this broker.
     this.#verifications.restart(moment.wallMs);
     repairPartialWrites(this.#next.edit, moment.wallMs);
@@ -307,7 +307,7 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
     const group = this.#table.get(groupId);
     if (group === undefined) return refused({ type: 'group-not-found', groupId });
     const { classic } = group.state ?? {};
-    // Clients must see the phase `preparing` during each rebalance, but the stored state has this phase only if a
+    // Clients must see the phase `preparing` during every rebalance. But the coordinator stores this phase only if a
     // member has left the group.
     const isPreparing = classic !== undefined && classic.members.size > 0 && this.#classic.isRebalancing(groupId);
     const state =
@@ -405,8 +405,8 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
   }
 
   /**
-   * G10: a response extends the session of the member by one session timeout, which starts at the arrival of the
-   * heartbeat. The next coordinator must be able to compute the end of this session from the log.
+   * G10: a response extends the member's session. The session now ends one session timeout after the heartbeat arrived.
+   * The next coordinator must be able to compute the end of this session from the log.
    */
   #answerMember(
     callId: number,
@@ -421,8 +421,8 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
   }
 
   /**
-   * If a member stops waiting for a response, its session timeout continues, because the process of the member may have
-   * crashed.
+   * If a member stops waiting for a response, its session timer keeps running, because the process of the member may
+   * have crashed.
    */
   #onCallerGone(callId: number, nowMs: number): void {
     for (const [key, delayed] of this.#delayedHeartbeats) {
@@ -459,7 +459,8 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
     if (this.#hasOldTargets) this.#rebalanceForTopics(moment);
     this.#expireMembers(moment);
     this.#answerClassic(this.#classic.tick(this.#classicContextAt(moment)), moment);
-    // The coordinator deletes no offsets directly after its start, because this broker may not know a new topic yet.
+    // The coordinator deletes no offsets right after it starts, because this broker may not have learned of a new topic
+    // yet.
     this.#offsetsExpiredMs ??= nowMs;
     if (nowMs - this.#offsetsExpiredMs < offsetExpiryIntervalMs) return;
     this.#offsetsExpiredMs = nowMs;
@@ -477,7 +478,7 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
         const member = { groupId, memberId };
         const status = this.#liveness.check(member, timeouts, nowMs);
         if (status === 'expired') expired.push(memberId);
-        // If this broker crashes during the next write, the log may contain the new lease, but not the removal of the
+        // If this broker crashes during the next write, the log may get the new lease but miss the removal of the
         // expired members. The lease therefore also lists the expired members.
         if (status !== 'active') idle.push({ ...member, lastHeartbeatMs: this.#liveness.lastHeartbeatMs(member) });
       };

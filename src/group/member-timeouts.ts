@@ -1,7 +1,7 @@
 /**
  * Liveness of group members: their last heartbeats and their deadlines to revoke partitions. A new coordinator
- * continues to count from the idle times in the log. If the idle time of a member is not known exactly, the coordinator
- * uses a shorter time, so that no member loses its partitions too early (G2, G10).
+ * continues to count from the idle times in the log. If an idle time is not known exactly, the coordinator uses a lower
+ * estimate. So no member loses its partitions too early (G2, G10).
  */
 import type { GroupId, MemberId } from '../base/ids.ts';
 import type { CoordinatorLease, MemberIdleTime, MemberState } from './records.ts';
@@ -28,8 +28,8 @@ export function memberKey({ groupId, memberId }: MemberRef): string {
 }
 
 /**
- * Converts the idle times in a lease to times on the clock of this broker. This broker received the last lease of the
- * previous coordinator at `leaseSeenMs`, and the last write of the previous coordinator at `lastWriteSeenMs`.
+ * Converts the idle times in a lease to times on the clock of this broker. The previous coordinator's last lease
+ * arrived here at `leaseSeenMs`. Its last write arrived at `lastWriteSeenMs`.
  */
 export function previousHeartbeats(
   { leaseMs, idleMembers }: CoordinatorLease,
@@ -56,19 +56,19 @@ interface MemberTimers extends MemberRef {
 
 export type MemberTimeouts = Pick<MemberState, 'sessionMs' | 'revocationMs' | 'revoking'>;
 
-/** `expired`: the session of the member has timed out, or the member revoked its partitions too slowly. */
+/** `expired` means that the session of the member has timed out, or the member revoked its partitions too slowly. */
 type MemberStatus = 'active' | 'idle' | 'expired';
 
 /** A member is idle if its next heartbeat is late by more than this time. */
 const idleMsMin = 200;
 /**
- * After a change of the coordinator, every member has at least this time to send a heartbeat, even if its session timed
+ * Minimum time that every member gets to send a heartbeat to a new coordinator. This also applies if the session timed
  * out while the group had no coordinator.
  */
 const rejoinMsMin = 500;
 /**
- * A coordinator of an earlier release writes no lease, and can still answer heartbeats for one third of a session
- * timeout after it was replaced.
+ * A coordinator of an earlier release writes no lease. After it is replaced, it can still answer heartbeats for one
+ * third of a session timeout.
  */
 const previousLeasesPerSession = 3;
 
@@ -76,10 +76,7 @@ export class MemberLiveness {
   readonly #previous: PreviousHeartbeats | undefined;
   readonly #timers = new Map<string, MemberTimers>();
   #tickedMs: number | undefined;
-  /**
-   * Until this time, the previous coordinator may still answer heartbeats, and this coordinator does not know of these
-   * answers.
-   */
+  /** Until this time, the previous coordinator may still answer heartbeats, without this coordinator's knowledge. */
   #incompleteUntilMs = -Infinity;
 
   constructor(previous: PreviousHeartbeats | undefined) {
@@ -128,8 +125,8 @@ export class MemberLiveness {
   }
 
   /**
-   * If the process of this broker was paused, the method extends all sessions by the length of the pause, because the
-   * broker could not receive heartbeats in this time.
+   * If the process of this broker was paused, the method extends all sessions by the length of the pause. The broker
+   * could not receive heartbeats while it was paused.
    */
   excludeProcessPause(nowMs: number, pauseMsMin: number): void {
     const pausedMs = nowMs - (this.#tickedMs ?? nowMs);
@@ -180,9 +177,9 @@ export class MemberLiveness {
 const idleMembersMax = 1_000;
 
 /**
- * Stores which members are idle, and which members the lease in the log lists as idle. The next coordinator continues
- * with the idle times from this lease. If a listed member sends a heartbeat, the coordinator therefore first writes a
- * new lease without this member, and then responds (G10).
+ * Tracks which members are idle now, and which members the last written lease lists as idle. The next coordinator
+ * continues with the idle times from this lease. So if a listed member sends a heartbeat, the coordinator first writes
+ * a new lease without this member, and then responds (G10).
  */
 export class IdleMembers {
   #idle = new Map<string, IdleMember>();
@@ -190,8 +187,8 @@ export class IdleMembers {
   #beingWritten: ReadonlySet<string> | undefined;
 
   /**
-   * Replaces the list of idle members. Returns true if the log does not list all these members as idle yet. The
-   * coordinator must then write a new lease.
+   * Replaces the list of idle members. Returns true if the log does not list all these members as idle yet. In that
+   * case, the coordinator must write a new lease.
    */
   replace(idleMembers: readonly IdleMember[]): boolean {
     const longest =

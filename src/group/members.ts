@@ -1,6 +1,6 @@
 /**
- * Decisions about members: join, heartbeat and leave. Each function either rejects the request before any change, or
- * succeeds.
+ * Decisions about members: join, heartbeat and leave. Each function either succeeds, or rejects the request without
+ * changing anything.
  */
 import { assert } from '../base/assert.ts';
 import { groupEpoch, type GroupId, type MemberId } from '../base/ids.ts';

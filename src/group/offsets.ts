@@ -47,8 +47,8 @@ export function decideCommit(
   const by = number === undefined ? undefined : { memberId, number };
   if (epoch > state.epoch) return refused({ type: 'fenced-member-epoch', epoch, current: state.epoch });
   const outcomes = offsets.map((offset): CommitOutcome => {
-    // G3: the coordinator accepts a commit only if its epoch is not older than the assignment of the partition.
-    // Before the assignment, another member may have owned the partition.
+    // G3: a commit must not be older than the epoch in which the member got the partition. Before that epoch, another
+    // member may have owned the partition.
     const sinceEpoch = state.owned.get(offset.topicId)?.get(offset.partition);
     const isOwner = sinceEpoch !== undefined && epoch >= sinceEpoch;
     if (!isOwner) return 'not-owned';
@@ -95,8 +95,8 @@ export function decideReset(
 
 /**
  * Returns an error if the client must not read the committed offsets. As in Kafka, the function checks the client only
- * if the group has members with the protocol of KIP-848. In other groups, members with the classic protocol and
- * consumers without a membership can always read the offsets.
+ * if the group has members with the protocol of KIP-848. In other groups, both classic members and non-members can
+ * always read the offsets.
  */
 export function findReaderProblem(group: Group | undefined, reader: FetchOffsets['member']): GroupRefusal | undefined {
   if (group === undefined || reader === undefined || group.members.size === 0) return undefined;
@@ -196,10 +196,7 @@ function commitOffset(
   return putOffset(edit, groupId, offset, context);
 }
 
-/**
- * Removes the offset of the partition from all open transactions, because a later commit or a deletion takes precedence
- * over this offset.
- */
+/** Removes the partition's offset from all open transactions, because a later commit or deletion overrides it. */
 function dropFromTransactions(edit: GroupEdit, groupId: GroupId, topicId: TopicId, partition: number): void {
   for (const [producerId, pending] of edit.table.get(groupId)?.transactions ?? []) {
     if (pending.offsets.get(topicId)?.has(partition) !== true) continue;

@@ -1,6 +1,6 @@
 /**
  * Rebalancing as in KIP-848: a change of members or topics starts a new epoch with new target assignments. A member
- * gets new partitions only after the previous owners have confirmed with a heartbeat that they revoked them (G2).
+ * gets a new partition only after the previous owner has confirmed the revocation in a heartbeat (G2).
  */
 import { assert } from '../base/assert.ts';
 import { groupEpoch, type GroupEpoch, type GroupId, type MemberId, type TopicId } from '../base/ids.ts';
@@ -70,7 +70,7 @@ function startEpoch(
 
 /**
  * Removes the revoked partitions from the member. `reported` contains all partitions that the member still processes.
- * The member must have sent this list in the epoch in which the coordinator requested the revocation.
+ * This list must come from the same epoch as the coordinator's request to revoke.
  */
 export function acknowledgeRevocation(
   edit: GroupEdit,

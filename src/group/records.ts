@@ -1,8 +1,8 @@
 /**
- * Limits of consumer groups, and the records that store groups in the internal topic, in the format
+ * Limits of consumer groups, and the records that store groups in the internal topic. The records have the formats
  * odradek.internal.v1.GroupLogKey and GroupLogValue. Each record describes one object completely. Compaction therefore
- * does not change the state of the groups (G8), and the coordinator can revert a change with the previous record of the
- * object.
+ * does not change the state of the groups (G8). The coordinator can also revert a change by applying the previous
+ * record of the object.
  */
 import { assertUnreachable } from '../base/assert.ts';
 import type { GroupEpoch, GroupId, MemberId, ProducerId, TopicId } from '../base/ids.ts';
@@ -22,14 +22,14 @@ export const groupLimits = {
   sessionMsMax: 30 * 60_000,
   revocationMsMax: 60 * 60_000,
   /**
-   * Maximum number of heartbeats whose responses the coordinator delays. Above this limit, the coordinator answers
-   * heartbeats immediately, so the members send heartbeats more often.
+   * Maximum number of heartbeats that wait for a delayed response. Above this limit, the coordinator answers heartbeats
+   * immediately, so the members send heartbeats more often.
    */
   heartbeatsWaitingMax: 512,
   answersWaitingMax: 20_000,
   /**
-   * Maximum size of the metadata of all members of a classic group together. The same limit applies to the assignments
-   * of all members together. One record contains the metadata and the assignments.
+   * Maximum total size of the member metadata in a classic group. The same limit applies to the total size of the
+   * assignments. One record contains both.
    */
   classicBytesMax: 2 * 1024 * 1024,
   /** Limits the offsets of one group in one transaction, because one record contains them. */
@@ -73,19 +73,19 @@ export type GroupLogEntry = GroupRecord | LeaseEntry;
 export interface LeaseEntry {
   readonly type: 'lease';
   /**
-   * The lease; undefined if the coordinator does not know the idle times of all members, and in records of earlier
-   * releases.
+   * The lease is undefined if the coordinator does not know the idle times of all members. It is also undefined in
+   * records of earlier releases.
    */
   readonly value: CoordinatorLease | undefined;
 }
 
 /**
- * Tells the next coordinator how long each idle member has sent no heartbeat, so that the session timeout does not
- * start again. The lease contains durations instead of points in time, because the clocks of two brokers show different
- * times. The lease is valid only for the next coordinator that writes to the log.
+ * Tells the next coordinator how long each member has been idle, so that the session timers do not restart. The lease
+ * contains durations instead of points in time, because the clocks of two brokers show different times. The lease is
+ * valid only for the next coordinator that writes to the log.
  */
 export interface CoordinatorLease {
-  /** Time after a write during which the coordinator answers heartbeats without another write. */
+  /** How long after a write the coordinator answers heartbeats without writing again. */
   readonly leaseMs: number;
   /**
    * If one of these members sends a heartbeat, the coordinator first writes a new lease without the member, and then
@@ -111,10 +111,11 @@ export type AssignorName = 'balanced' | 'range' | 'rack';
 export interface GroupState {
   readonly epoch: GroupEpoch;
   readonly assignor: AssignorName;
-  /** Time at which the group became empty, on the wall clock; undefined while the group has members. */
+  /** Wall-clock time at which the group became empty; undefined while the group has members. */
   readonly emptySinceMs: number | undefined;
   /**
-   * Undefined if the group has never had classic members, or if the coordinator assigns the partitions of its members.
+   * This field is undefined if the group has never had classic members, or if the coordinator now assigns the group's
+   * partitions.
    */
   readonly classic?: ClassicState | undefined;
 }
@@ -129,9 +130,9 @@ export interface ClassicState {
   readonly protocolType: string;
   /** Protocol that all members support. For consumers, this is the name of the assignor. */
   readonly protocol: string;
-  /** `preparing`: members have to join again. `completing`: the leader has not sent the assignment yet. */
+  /** In the phase `preparing`, members must join again. In `completing`, the leader has not sent the assignment yet. */
   readonly phase: 'preparing' | 'completing' | 'stable';
-  /** Undefined only in the phase `preparing`, if the leader has left. */
+  /** This field is undefined only if the leader has left and the phase is `preparing`. */
   readonly leader: MemberId | undefined;
   readonly members: ReadonlyMap<MemberId, ClassicMember>;
 }
@@ -171,8 +172,8 @@ export interface MemberSpec {
 }
 
 /**
- * Each partition with the epoch in which the member got it. A commit from an earlier epoch comes from an earlier owner
- * of the partition.
+ * Maps each partition to the epoch in which the member got it. A commit from an earlier epoch comes from an earlier
+ * owner of the partition.
  */
 export type OwnedPartitions = ReadonlyMap<TopicId, ReadonlyMap<number, GroupEpoch>>;
 
@@ -196,7 +197,8 @@ export interface CommittedOffset {
   readonly note: string;
   readonly committedMs: number;
   /**
-   * Member that committed the offset, and number of the commit; undefined if the client does not number its commits.
+   * The member that committed the offset, and the commit number. The field is undefined if the client does not number
+   * its commits.
    */
   readonly by: NumberedCommit | undefined;
 }

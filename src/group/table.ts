@@ -1,6 +1,6 @@
 /**
- * The groups that are stored in one partition of the internal topic `__groups`. Each change returns a record that
- * reverts it, so that the coordinator can revert a rejected write exactly (G6).
+ * The groups that are stored in one partition of the internal topic `__groups`. Each change returns an undo record, so
+ * the coordinator can revert a rejected write exactly (G6).
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import type { GroupId, MemberId, ProducerId, TopicId } from '../base/ids.ts';
@@ -137,8 +137,8 @@ export class GroupEdit {
   }
 
   /**
-   * The record of a new group comes first, and the record of a deleted group comes last, so a crash during the write
-   * never leaves members or offsets without a group.
+   * The record of a new group comes first, and the record of a deleted group comes last. With this order, a crash
+   * during the write never leaves members or offsets without a group.
    */
   get records(): readonly GroupRecord[] {
     return [...this.#records.values()].sort((left, right) => rankOf(left) - rankOf(right));

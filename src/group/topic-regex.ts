@@ -1,7 +1,7 @@
 /**
- * Regular expressions for topic names, in the syntax of RE2, as in Kafka. A finite automaton reads each character only
- * once, because JavaScript's regular expressions can need exponential time, and one hostile expression could block the
- * process.
+ * Regular expressions for topic names, in the syntax of RE2, as in Kafka. JavaScript's regular expressions can need
+ * exponential time, so one hostile expression could block the process. This file uses a finite automaton instead, which
+ * reads each character only once.
  */
 import { ok, refused, type Result } from '../base/result.ts';
 
@@ -13,7 +13,7 @@ type State =
 
 /**
  * Tests a position in the name, for example for `^` or `\b`. `before` and `after` are the characters around the
- * position; an empty text stands for the start or the end of the name.
+ * position; an empty string stands for the start or the end of the name.
  */
 type PositionTest = (before: string, after: string) => boolean;
 
@@ -114,7 +114,7 @@ class Parser {
     return (next) =>
       parts.reduceRight((following, part) => {
         const first = part(following);
-        // An empty part such as `()` or `a{0}` creates no state, but needs time in each repetition.
+        // An empty part such as `()` or `a{0}` creates no state, but each repetition of it still costs time.
         if (first === following) this.#nextId();
         return first;
       }, next);
@@ -234,8 +234,8 @@ function elementOf(code: number): string {
 export class TopicRegex {
   readonly #start: Position;
   /**
-   * The positions that the automaton has reached in this name or in earlier names. With many topics, most characters
-   * lead to a known position, which needs no new calculation.
+   * Cache of the positions that the automaton has reached in any name so far. With many topics, most characters lead to
+   * a cached position.
    */
   readonly #known = new Map<string, Position>();
 
@@ -264,8 +264,8 @@ export class TopicRegex {
     for (const state of reachableStates(from, character))
       if (state.type === 'read' && state.character.test(character)) states.add(state.next);
     const ids = Array.from(states, ({ id }) => id).sort((one, other) => one - other);
-    // The key contains only whether the character is a word character, because tests such as `\b` use no other
-    // information about the previous character.
+    // The key does not need the character itself. A test such as `\b` only checks whether the previous character is a
+    // word character.
     const key = `${isWord(character)} ${ids.join()}`;
     const position = this.#known.get(key) ?? { states: [...states], before: character, next: new Map() };
     if (this.#known.size >= knownPositionsMax) {

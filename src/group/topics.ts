@@ -80,7 +80,7 @@ export interface TopicsView {
 }
 
 /**
- * Returns the regular expression in an element of a subscription, or undefined if the element does not stand between
+ * Returns the regular expression in an element of a subscription, or undefined if the element is not enclosed in
  * slashes.
  */
 export function regexIn(subscribed: string): string | undefined {
@@ -117,8 +117,8 @@ export function matchTopics(view: TopicsView, subscription: readonly string[]): 
 
 /**
  * In a pattern, `*` matches any number of characters, and `?` matches one character. If a character does not match, the
- * function continues at the last `*`, which then matches one more character. The function never changes the match of an
- * earlier `*`, so the run time is at most quadratic.
+ * function backtracks to the last `*`, and lets it match one more character. It never backtracks to an earlier `*`, so
+ * the run time is at most quadratic.
  */
 export function matchesPattern(name: string, pattern: string): boolean {
   let at = 0;

@@ -1,5 +1,5 @@
 /**
- * Offsets in transactions. The offsets of an open transaction wait in the state of the group, and the group commits them
+ * Offsets in transactions. The offsets of an open transaction wait in the state of the group. The group commits them
  * when the transaction is committed (T1).
  */
 import type { GroupId, ProducerId } from '../base/ids.ts';
@@ -24,8 +24,8 @@ export type GroupVerifications = TransactionVerifications<string>;
 type Decided = Result<GroupAnswer, GroupRefusal>;
 
 /**
- * T5: the transaction coordinator must confirm that the group belongs to the open transaction, before the group accepts
- * the first offsets. A later offset replaces an earlier offset of the same partition.
+ * T5: the group accepts the first offsets of a transaction only after a check. The transaction coordinator must confirm
+ * that the transaction is open and includes the group. A later offset replaces an earlier offset of the same partition.
  */
 export function decideTransactionCommit(
   edit: GroupEdit,
@@ -51,7 +51,7 @@ export function decideTransactionCommit(
     pending.set(topicId, ofTopic.set(partition, { ...offset, committedMs: wallMs, by: undefined }));
     return 'committed';
   };
-  // As in Kafka, a client without a member id can also commit offsets of a group with members.
+  // As in Kafka, a client without a member id can commit offsets even if the group has members.
   const decided: Decided =
     member === undefined
       ? ok({ type: 'committed', outcomes: offsets.map(keep) })
@@ -79,7 +79,7 @@ export function decideTransactionEnd(
   return ok({ type: 'transaction-ended' });
 }
 
-/** Returns the partitions whose committed offset changes if an open transaction is committed. */
+/** Returns the partitions that have an offset in an open transaction. */
 export function unstablePartitions(group: Group | undefined): PartitionSet {
   const pairs = Array.from(group?.transactions.values() ?? [], ({ offsets }) =>
     Array.from(offsets, ([topicId, ofTopic]) =>

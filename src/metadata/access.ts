@@ -1,6 +1,6 @@
 /**
  * Access rules (ACLs), as in Kafka: an ACL allows or denies one operation of a user on a topic, a group or the cluster.
- * Without an ACL that allows an operation, the operation is denied. An ACL that denies an operation takes precedence.
+ * An operation is denied unless an ACL allows it. An ACL that denies an operation overrides an ACL that allows it.
  */
 import type { OrderedMap } from '../base/ordered-map.ts';
 
@@ -34,7 +34,7 @@ export function aclKey({ user, permission, operation, resource, pattern }: Acl):
   return [user, resource, permission, operation, pattern].join(' ');
 }
 
-/** Password hashes of RFC 5802. A client that knows only these values cannot log in. */
+/** Password hashes of RFC 5802. These values alone are not enough to log in. */
 export interface ScramCredential {
   readonly user: string;
   readonly mechanism: ScramMechanism;
@@ -57,8 +57,8 @@ export function credentialKey({ user, mechanism }: Pick<ScramCredential, 'user' 
 }
 
 /**
- * Limits for the requests of a user. Each broker enforces the limits separately. If a field is undefined, this limit
- * does not exist.
+ * Limits for the requests of a user. Each broker enforces the limits separately. If a field is undefined, the
+ * corresponding limit does not apply.
  */
 export interface Quota {
   /** The quota of the user `*` applies to each user that has no quota of its own. */
@@ -74,10 +74,7 @@ export function isUnlimited(quota: Quota): boolean {
   return Object.entries(quota).every(([name, value]) => name === 'user' || value === undefined);
 }
 
-/**
- * For each operation, the other operations whose ACLs also allow it. For example, an ACL for `read` also allows
- * `describe`.
- */
+/** Maps each operation to the operations that imply it. For example, an ACL for `read` also allows `describe`. */
 const impliedBy: Partial<Record<AclOperation, readonly AclOperation[]>> = {
   describe: ['read', 'write', 'delete', 'alter', 'describe-configs', 'alter-configs'],
   'describe-configs': ['alter-configs'],
@@ -95,8 +92,8 @@ export const everyUser = '*';
 export const everyName = '*';
 const decisionsMax = 10_000;
 /**
- * Maximum length of a topic or group name in the cache of decisions. Without this limit, clients could fill the memory
- * with long names.
+ * Maximum length of a topic or group name in the decision cache. Without this limit, clients could fill the memory with
+ * long names.
  */
 const rememberedNameLengthMax = 512;
 

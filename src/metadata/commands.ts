@@ -1,6 +1,6 @@
 /**
- * The commands of the metadata, and the reasons why the controller can refuse them. A retry uses the same request id,
- * so the command is executed once.
+ * The commands that change the metadata, and the reasons why the controller can refuse them. A retry uses the same
+ * request id, so the command is executed once.
  */
 import type { BrokerId, ClusterId, DirectoryId, IncarnationId, TopicId, VoterId } from '../base/ids.ts';
 import type { BrokerEpoch, LeaderEpoch, LogIndex, PartitionEpoch } from '../base/positions.ts';
@@ -48,8 +48,8 @@ export type MetadataCommand =
   | SetQuota;
 
 /**
- * If the reference contains only a name, it selects the topic that has this name now. If the reference also has an id,
- * both the name and the id must match.
+ * A reference with only a name selects the topic that currently has this name. If the reference also has an id, both
+ * the name and the id must match.
  */
 export type TopicRef =
   | { readonly by: 'name'; readonly name: string; readonly topicId: TopicId | undefined }
@@ -68,8 +68,8 @@ export interface CreateTopic {
   readonly type: 'create-topic';
   readonly name: string;
   /**
-   * Number of partitions of the new topic. If it is undefined, the controller uses the number of assignments, or the
-   * cluster config `num.partitions` if the list of assignments is empty.
+   * Number of partitions of the new topic. If it is undefined, the controller uses the number of assignments. If there
+   * are no assignments either, it uses the cluster config `num.partitions`.
    */
   readonly partitionCount: number | undefined;
   readonly replicationFactor: number | undefined;
@@ -156,7 +156,7 @@ export interface AllocateProducerIds {
   readonly brokerEpoch: BrokerEpoch;
   /**
    * First producer id of a new cluster. If the cluster has already assigned producer ids, the controller ignores this
-   * number.
+   * field.
    */
   readonly firstIdMin: number;
 }
@@ -201,8 +201,8 @@ export interface ReportReplicaFailure {
   readonly brokerId: BrokerId;
   readonly brokerEpoch: BrokerEpoch;
   /**
-   * The list contains 1 to `partitionChangesMax` replicas. The controller ignores a failure if the leader epoch of the
-   * partition has changed since the failure.
+   * The list contains 1 to `partitionChangesMax` replicas. The controller ignores a reported failure if the leader
+   * epoch of the partition has changed since then.
    */
   readonly partitions: readonly FailedReplica[];
 }
@@ -288,8 +288,8 @@ export interface PartitionReassignment {
 /** The reason why the controller refused a command. A refused command had no effect. */
 export type MetadataRefusal =
   /**
-   * `field` is the name of the invalid field in the command, such as `configs`. `why` is a complete sentence that does
-   * not contain this name, because the field has another name in each API.
+   * `field` is the name of the invalid field in the command, such as `configs`. `why` is a complete sentence. It does
+   * not name the field, because each API uses a different name for it.
    */
   | { readonly type: 'invalid'; readonly field: string; readonly why: string }
   | { readonly type: 'invalid-topic-name'; readonly name: string; readonly why: string }
@@ -313,8 +313,8 @@ export type MetadataRefusal =
   | { readonly type: 'invalid-config'; readonly name: string; readonly value: string; readonly why: string }
   | { readonly type: 'unknown-feature'; readonly name: string }
   /**
-   * `brokerId` is the broker that does not support the feature level. The broker id is undefined if the release of the
-   * controller does not support the level.
+   * `brokerId` is the broker that does not support the feature level. It is undefined if the controller itself does not
+   * support the level.
    */
   | {
       readonly type: 'unsupported-feature-level';

@@ -19,8 +19,8 @@ export interface ConfigDefinition {
   readonly words: readonly string[];
   readonly defaultValue: string;
   /**
-   * Kinds of objects for which the config can be set. The value of a topic, a broker or a group takes precedence over
-   * the value of the cluster.
+   * Kinds of objects for which the config can be set. A value that is set for a topic, a broker or a group overrides
+   * the value for the cluster.
    */
   readonly scopes: readonly ConfigScope[];
   /** True if a change of the config takes effect without a restart. */

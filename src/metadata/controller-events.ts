@@ -6,7 +6,7 @@
  *    machine as `committed`. The time `nowMs` never decreases.
  * 2. The driver sends `leads` when this voter is the leader and its state machine has applied the first entry of the
  *    new term. The driver sends `lost` when this voter no longer leads. The state machine applies the entries of the
- *    next leader only after this event.
+ *    next leader only after `lost`.
  * 3. After a `schedule-batch`, the driver passes the events that are already waiting in the event loop, and then sends
  *    `batch-due`.
  * 4. The driver proposes the batches in order, and reports the end of each batch with `batch-ended`. The driver reports
@@ -41,16 +41,15 @@ export interface PortCheckResult {
   readonly brokerId: BrokerId;
   readonly brokerEpoch: BrokerEpoch;
   /**
-   * True if the machine of the broker has refused a connection to the broker's peer endpoint. The process of the broker
-   * has then stopped. After a timeout or any other error, the value is false, because the process may still be running.
+   * True if the machine of the broker has refused a connection to the broker's peer endpoint. A refused connection
+   * means that the broker process has stopped. After a timeout or any other error, the value is false, because the
+   * process may still be running.
    */
   readonly isClosed: boolean;
 }
 
 export type BatchOutcome =
-  /**
-   * `isVoid` is true if the batch is in the log, but every node ignores the batch, because an earlier batch is missing.
-   */
+  /** `isVoid` is true if the batch is in the log but has no effect, because an earlier batch is missing. */
   | { readonly type: 'committed'; readonly index: LogIndex; readonly isVoid: boolean }
   /**
    * The batch will never be in the log, because a limit was exceeded or this voter does not lead. `limit` is the name
@@ -87,8 +86,8 @@ export type HeartbeatOutcome =
   /** The controller has accepted the heartbeat. `state` is the state of the broker in the committed metadata. */
   | { readonly type: 'heard'; readonly state: BrokerState; readonly revision: LogIndex }
   /**
-   * The broker must register again. Another process has registered the same broker id, or this controller does not know
-   * the registration yet.
+   * The broker must register again. Either another process has registered the same broker id, or this controller does
+   * not know the registration yet.
    */
   | { readonly type: 'not-registered' }
   | { readonly type: 'not-leading' };
@@ -114,8 +113,8 @@ export type ControllerEffect =
       readonly endpoint: string;
     }
   /**
-   * The driver writes a message to the event log for `broker-fenced`, `broker-active`, `partitions-changed` and
-   * `moves-started`, and does nothing else.
+   * For `broker-fenced`, `broker-active`, `partitions-changed` and `moves-started`, the driver only writes a message to
+   * the event log.
    */
   | { readonly type: 'broker-fenced'; readonly brokerId: BrokerId; readonly brokerEpoch: BrokerEpoch }
   | { readonly type: 'broker-active'; readonly brokerId: BrokerId; readonly brokerEpoch: BrokerEpoch }
@@ -125,7 +124,7 @@ export type ControllerEffect =
 export type MoveReason = 'missing-replicas' | 'draining-broker' | 'racks' | 'balance';
 
 export interface PartitionChangeCounts {
-  /** Number of partitions whose preferred leader leads again. */
+  /** Number of partitions whose leadership has returned to the preferred leader. */
   readonly preferred: number;
   /** Number of partitions that may have lost records because of an unclean election. */
   readonly unclean: number;

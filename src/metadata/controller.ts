@@ -48,7 +48,7 @@ const portChecksPerSession = 3;
 const portChecksMax = 16;
 
 /**
- * Tracks when each broker has sent its last heartbeat. Heartbeats are not in the log, so a new controller waits a full
+ * Tracks when each broker sent its last heartbeat. Heartbeats are not in the log, so a new controller waits a full
  * session timeout for the first heartbeat of every broker that is not fenced.
  */
 class BrokerSessions {
@@ -120,8 +120,8 @@ class BrokerSessions {
   }
 
   /**
-   * Returns the expired sessions. A session stays in the list until the record that fences the broker is committed, so
-   * that the controller can propose the record again if the first attempt fails.
+   * Returns the expired sessions. A session stays in the list until the fencing record of its broker is committed. So
+   * the controller can propose the record again if the first proposal fails.
    */
   expired(nowMs: number): readonly BrokerSession[] {
     const ended = [...this.#sessions.values()].filter(({ endMs }) => endMs <= nowMs);
@@ -167,9 +167,9 @@ interface Leadership {
  * The controller processes each command immediately, on an image that contains all uncommitted changes. The controller
  * sends the response when the batch of the command is committed (M2).
  *
- * If a request changes no metadata, for example because it is refused, the controller sends the response when all
- * earlier batches are committed and the quorum has confirmed that this voter still leads. Without this confirmation, a
- * deposed controller could refuse a request that is valid on the new controller.
+ * Some requests, such as refused requests, change no metadata. Their response waits until all earlier batches are
+ * committed and the quorum has confirmed that this voter still leads. Without this confirmation, a deposed controller
+ * could refuse a request that is valid on the new controller.
  */
 export class MetadataController implements StateMachine<ControllerStep, ControllerEffect> {
   readonly #options: ControllerOptions;
@@ -284,10 +284,7 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
     return undefined;
   }
 
-  /**
-   * If the controller has already received a request with the same id, the method answers it without executing the
-   * command again (M10).
-   */
+  /** Answers a request whose id the controller has already seen, without executing the command again (M10). */
   #answerRepeated({ uncommitted }: Leadership, callId: number, { requestId, command }: MetadataRequest): boolean {
     const pending = uncommitted.findRequest(requestId);
     const cached = this.#committed.requests.byId.get(requestId);
@@ -318,8 +315,8 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
   }
 
   /**
-   * Proposes all waiting batches, unless `proposedMax` batches are still in progress. When one of the `proposedMax`
-   * batches is committed or has failed, the controller calls the method again.
+   * Proposes all waiting batches, unless `proposedMax` batches are still in progress. The controller calls this method
+   * again when a batch in progress is committed or fails.
    */
   #proposeBatches({ uncommitted }: Leadership): void {
     if (uncommitted.proposedCount >= this.#options.proposedMax) return;
@@ -360,7 +357,7 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
       for (const { callIds } of first.requests) this.#answerAll(callIds, failure);
       this.#dropWaiting(leadership);
     }
-    // Every node ignores the batches after the failed batch, because they depend on the failed batch.
+    // All later batches depend on the failed batch, so every node ignores them.
     for (const { requests } of others) for (const { callIds } of requests) this.#answerAll(callIds, failure);
     this.#answerWaiting(leadership);
     if (!this.#isBatchScheduled) this.#proposeBatches(leadership);
@@ -391,10 +388,7 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
     }
   }
 
-  /**
-   * Answers `not-leading` to requests whose decision depends on a failed batch, so that the callers send these requests
-   * again.
-   */
+  /** Answers `not-leading` to each request whose decision depends on a failed batch. The caller then retries. */
   #dropWaiting({ waiting, uncommitted }: Leadership): void {
     const { batchCount } = uncommitted.image;
     for (const [callId, answer] of waiting) {
@@ -416,8 +410,8 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
     } else {
       leadership.sessions.extend(brokerId, brokerEpoch, this.#nowMs);
       if (heartbeat.storage !== undefined) leadership.storage.set(brokerId, heartbeat.storage);
-      // `revision` shows that the broker has applied its new registration. The broker therefore knows that it no longer
-      // leads the partitions that it led before the registration.
+      // `revision` shows that the broker has applied its new registration. The broker therefore knows that its earlier
+      // leaderships have ended.
       if (revision >= brokerEpoch) this.#onReadyBroker(leadership, heartbeat);
     }
     return { type: 'heard', state: broker.state, revision: this.#committed.revision };

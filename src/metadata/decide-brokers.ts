@@ -3,8 +3,8 @@
  *
  * After a registration, the broker stays fenced until it has applied the metadata with this registration. Each
  * registration also starts a new leader epoch for the partitions that the broker led (M3). Without a new leader epoch,
- * a leader that lost the unflushed end of its log could write new records at offsets at which its followers still have
- * the lost records.
+ * the logs could diverge. The leader may have lost the unflushed end of its log. It would write new records at these
+ * offsets, while its followers still have the old records.
  */
 import type { BrokerId } from '../base/ids.ts';
 import type { BrokerEpoch } from '../base/positions.ts';

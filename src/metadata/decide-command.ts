@@ -79,8 +79,8 @@ function decide(image: MetadataImage, command: MetadataCommand, context: DecideC
 }
 
 /**
- * Returns false if the cached response does not fit the command, because the client has used one request id for two
- * different commands.
+ * Returns false if the cached response does not match the command. This happens if the client has used one request id
+ * for two different commands.
  */
 export function isAnswerTo(command: MetadataCommand, answer: MetadataAnswer): boolean {
   switch (command.type) {

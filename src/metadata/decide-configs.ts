@@ -112,7 +112,10 @@ function withStoredSpelling({ name, value }: ConfigChange): ConfigChange {
   return { name, value: definition === undefined || value === undefined ? value : storedSpelling(definition, value) };
 }
 
-/** Returns the records with the feature levels of a new cluster: the highest levels of the release that creates it. */
+/**
+ * Returns the records that set the feature levels of a new cluster. A new cluster starts at the highest levels that
+ * this release supports.
+ */
 export function decideFirstFeatures(features: readonly FeatureDefinition[]): readonly MetadataRecord[] {
   return features.map(({ name, levelMax }) => ({ type: 'feature-level-set', name, level: levelMax }));
 }

@@ -80,16 +80,16 @@ function decideChange(
     ? before.replicas.map((replica): Replica => (hasJoined(replica) ? { ...replica, role: 'member' } : replica))
     : undefined;
   const decided = { ...sets, failed, recovery, ...(replicas && { replicas }) };
-  // If the changed in-sync replicas complete a reassignment, the record of this change also removes the old replicas.
+  // If this change completes a reassignment, the same record also removes the old replicas.
   const completed = completeReassignment(image, topicId, { ...before, ...decided });
-  // The record increases the partition epoch even if the in-sync replicas do not change, so that the leader knows that
-  // its proposal was accepted.
+  // The record increases the partition epoch even if the in-sync replicas do not change. The new epoch tells the leader
+  // that its proposal was accepted.
   return { outcome: 'accepted', record: recordOf(image, topic, partition, { ...decided, ...completed }) };
 }
 
 /**
  * Returns true if the leader may propose these in-sync replicas (M14). For each replica, the proposal must contain the
- * current `placedAt` and the current broker epoch, and the broker must still have the directory of the replica. All
+ * current `placedAt` and the current broker epoch. The broker must still have the directory of the replica. All
  * replicas except the leader must be on active brokers.
  */
 function areMembers(
@@ -163,9 +163,9 @@ export function decideAlterReassignments(image: MetadataImage, command: AlterRea
 }
 
 /**
- * An operator can start an unclean election even if `unclean.leader.election.enable` is false, but must name the topic.
- * If all replicas on active brokers have failed, the controller elects one of these replicas. The periodic elections
- * never elect a failed replica.
+ * An operator can start an unclean election even if `unclean.leader.election.enable` is false, but the command must
+ * name the topic. If all replicas on active brokers have failed, the controller elects one of these replicas. The
+ * periodic elections never elect a failed replica.
  */
 export function decideElectLeaders(image: MetadataImage, command: ElectLeaders): DecisionResult {
   const { election, partitions } = command;
@@ -194,16 +194,16 @@ export function decideElectLeaders(image: MetadataImage, command: ElectLeaders):
 
 /**
  * Returns the unclean election that an operator has requested, or undefined if no replica can lead. If the disks of all
- * replicas were replaced, this change elects an empty replica.
+ * replicas were replaced, the controller elects an empty replica.
  */
 function operatorElection(image: MetadataImage, partition: PartitionImage): PartitionChange | undefined {
   const { leader, inSync, failed, recovery } = partition;
   const election = uncleanLeaderChangeIfAllowed(image, partition);
   if (leader !== undefined || election !== undefined) return election;
   const available = failed.filter((member) => isAvailable(image, partition, member));
-  // The function prefers a failed replica that is still in sync, because this replica has more records than the other
-  // failed replicas. Exception: during the recovery from an unclean election, only the elected leader is in sync, and
-  // it may have fewer records than the other replicas.
+  // The function prefers a failed replica that is still in sync, because it has the most records. Exception: during the
+  // recovery from an unclean election, only the elected leader is in sync. That leader may have fewer records than the
+  // other replicas.
   const last = recovery === 'recovered' ? available.find((member) => inSync.includes(member)) : undefined;
   const elected = last ?? available[0];
   if (elected === undefined) return emptyLeaderChange(image, partition);

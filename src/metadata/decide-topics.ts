@@ -31,8 +31,8 @@ interface NewPartitions {
   /** If the list is empty, the controller chooses the brokers of the partitions. */
   readonly assignments: readonly Assignment[];
   /**
-   * If true, fenced brokers get up to half of the replicas when too few brokers are active. Otherwise, clients could not
-   * create topics on first use during a restart of a broker.
+   * If true, fenced brokers get up to half of the replicas when too few brokers are active. Without this option,
+   * clients could not create topics on first use during a restart of a broker.
    */
   readonly mayUseFenced?: boolean;
 }
@@ -105,8 +105,8 @@ function findAssignmentProblem(
 }
 
 /**
- * Creates a partition with one replica on each broker of the assignment. A replica on a fenced broker is not in sync
- * until the broker is active and the replica has caught up.
+ * Creates a partition with one replica on each broker of the assignment. A replica on a fenced broker starts out of
+ * sync. It joins the in-sync replicas after the broker is active and the replica has caught up.
  */
 function newPartition(
   image: MetadataImage,
@@ -239,7 +239,7 @@ function decideAddedReplicas(
   return decideReplicas(image, { partitionCount: added, ...request }, context);
 }
 
-/** Returns the number of replicas that the partitions of the topic have after all reassignments in progress. */
+/** Returns the replication factor that the topic will have when all running reassignments are complete. */
 export function replicationFactorOf({ partitions: [first] }: Pick<TopicImage, 'partitions'>): number {
   return first === undefined ? 0 : targetOf(first).length;
 }

@@ -1,7 +1,7 @@
 /**
  * The features of this release. The controller raises a level only if all registered brokers and all connected voters
- * support the new level. A disconnected voter may not support the new level. It then stops when it replays the record
- * with this level.
+ * support the new level. A disconnected voter may not support the new level. That voter stops when it replays the
+ * record with the new level.
  */
 import type { FeatureRange, MetadataImage } from './image.ts';
 
@@ -23,9 +23,9 @@ export const accessControlLevel = 6;
 
 /**
  * Lowest level of the feature `metadata` at which clients can send a whole transaction in one Transact request. Earlier
- * releases would commit the offsets of the transaction before the transaction ends. Earlier releases also do not store
- * the sequence number of the last Transact request. Without the sequence number, the coordinator could execute a
- * delayed copy of an old request.
+ * releases would commit the offsets of the transaction before the transaction ends. They also do not store the sequence
+ * number of the last Transact request. Without this number, the coordinator could execute a delayed copy of an old
+ * request.
  */
 export const transactLevel = 7;
 
@@ -69,7 +69,7 @@ export const featureDefinitions: readonly FeatureDefinition[] = [
 
 /**
  * Returns true if the cluster has finalised this level or a higher level. The controller writes new records and fields
- * only after the cluster has finalised their level. Nodes of an earlier release would skip the new fields, and build a
+ * only after their level is finalised. Otherwise, nodes of an earlier release would skip the new fields, and build a
  * different image.
  */
 export function hasMetadataLevel({ features }: Pick<MetadataImage, 'features'>, level: number): boolean {
@@ -81,8 +81,8 @@ export function canLower(definition: FeatureDefinition | undefined, current: num
 }
 
 /**
- * Returns the supported levels of the feature. A node whose list does not contain the feature supports only level 0,
- * which means off.
+ * Returns the supported levels of the feature. If the feature is not in `ranges`, the node supports only level 0, which
+ * turns the feature off.
  */
 export function rangeOf(ranges: readonly FeatureRange[], name: string): FeatureRange {
   return ranges.find((range) => range.name === name) ?? { name, levelMin: 0, levelMax: 0 };

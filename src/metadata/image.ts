@@ -29,7 +29,7 @@ export type MetadataAnswer =
       readonly name: string;
       readonly partitionCount: number;
     }
-  /** `topicId` is undefined if the topic did not exist, and the command had set `ifExists`. */
+  /** `topicId` is undefined if the topic did not exist and the command has the option `ifExists`. */
   | { readonly type: 'topic-deleted'; readonly topicId: TopicId | undefined; readonly name: string | undefined }
   | { readonly type: 'configs-updated' }
   | { readonly type: 'features-updated' }
@@ -62,8 +62,8 @@ export interface TopicCreated {
 }
 
 /**
- * `stale`: the partition has changed since the leader proposed new in-sync replicas. For example, the leader has sent
- * the same proposal twice, and the controller has already accepted the first copy.
+ * `stale` means that the partition has changed after the leader made its proposal. For example, the leader has sent the
+ * same proposal twice, and the controller has already accepted the first copy.
  */
 export type InSyncChangeOutcome = 'accepted' | 'refused' | 'stale';
 
@@ -91,8 +91,8 @@ export interface MetadataImage {
 }
 
 /**
- * `fenced`: the broker sends no heartbeats, or has not applied its registration yet. `shutting-down`: the broker
- * transfers its leaderships and gets no new ones.
+ * A `fenced` broker sends no heartbeats, or has not applied its registration yet. A `shutting-down` broker transfers
+ * its leaderships and gets no new ones.
  */
 export type BrokerState = 'fenced' | 'active' | 'shutting-down';
 
@@ -107,8 +107,8 @@ export interface BrokerImage {
   readonly features: readonly FeatureRange[];
   readonly state: BrokerState;
   /**
-   * True if an operator drains the broker: the controller moves the replicas of the broker to other brokers, and places
-   * no new replicas on the broker.
+   * True if an operator is draining the broker. The controller moves its replicas away, and places no new replicas on
+   * it.
    */
   readonly isDraining: boolean;
   readonly replicaCount: number;
@@ -124,8 +124,8 @@ export interface RegisteredEndpoints {
 
 export interface BrokerEndpoints extends RegisteredEndpoints {
   /**
-   * Endpoint for Kafka clients. Undefined if the broker has no Kafka listener or has sent no heartbeat since its
-   * registration, or if the feature `metadata` has a level below `listenerAddressesLevel`.
+   * Endpoint for Kafka clients. It is undefined if the broker has no Kafka listener, or has sent no heartbeat after its
+   * registration. It is also undefined while the level of the feature `metadata` is below `listenerAddressesLevel`.
    */
   readonly kafka?: string | undefined;
 }
@@ -153,14 +153,17 @@ export interface PartitionImage {
   /** Eligible leader replicas (ELR, KIP-966): they are not in sync, but still have all acknowledged records. */
   readonly eligible: readonly BrokerId[];
   /**
-   * Replicas that have reported a failure. The controller removes a replica from this list when the replica has
-   * recovered or is in sync again, or when its broker registers again.
+   * Replicas that have reported a failure. The controller removes a replica from this list in three cases: the replica
+   * has recovered, it is in sync again, or its broker registers again.
    */
   readonly failed: readonly BrokerId[];
   readonly reassignment: Reassignment | undefined;
   /** The leader is undefined while no replica can lead. */
   readonly leader: BrokerId | undefined;
-  /** `recovering` after an election that may have lost records: the leader checks its log before it serves clients. */
+  /**
+   * The state is `recovering` after an election that may have lost records. In this state, the leader checks its log
+   * before it serves clients.
+   */
   readonly recovery: RecoveryState;
   /**
    * Leader epoch of the last unclean election. `previousUncleanEpoch` is the leader epoch of the unclean election
@@ -181,14 +184,14 @@ export interface Replica {
   readonly brokerId: BrokerId;
   readonly directory: DirectoryId;
   /**
-   * Metadata revision that placed the replica in its directory. The value is 0 if the feature `metadata` had a level
-   * below 3 when the replica was placed.
+   * Metadata revision that placed the replica in its directory. The value is 0 for replicas that were placed before
+   * level 3 of the feature `metadata`.
    */
   readonly placedAt: LogIndex;
   readonly role: ReplicaRole;
 }
 
-/** `joining`: the replica started with an empty log, and has not caught up with the leader yet. */
+/** A `joining` replica started with an empty log, and has not caught up with the leader yet. */
 export type ReplicaRole = 'member' | 'joining';
 
 /**
@@ -214,7 +217,7 @@ export type ConfigResource =
 export type ConfigValues = ReadonlyMap<string, string>;
 
 /**
- * The responses of recent requests. If a client repeats a request, the controller finds the response here, and does not
+ * The responses to recent requests. If a client repeats a request, the controller finds the response here, and does not
  * execute the request again.
  */
 export interface RequestCache {
@@ -280,11 +283,11 @@ export interface MetadataDelta {
   readonly before: MetadataImage;
   readonly after: MetadataImage;
   /**
-   * True if the image comes from a snapshot. All parts of the image may then have changed, and the delta does not list
-   * the changes.
+   * True if the image comes from a snapshot. In that case, any part of the image may have changed, and the delta does
+   * not list the changes.
    */
   readonly isFromSnapshot: boolean;
-  /** Brokers that have registered again, whose state has changed, or that were removed. */
+  /** Brokers that have registered again, changed their state, or been removed. */
   readonly brokers: ReadonlySet<BrokerId>;
   /** Topics that were created. The delta does not list their partitions. */
   readonly topicsCreated: ReadonlySet<TopicId>;
@@ -313,8 +316,8 @@ export const internalNamesInKafka: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Returns true if both images have the same brokers, topics and configs. A search for leader elections or replica moves
- * then has the same result for both images.
+ * Returns true if both images have the same brokers, topics and configs. In that case, both images need the same leader
+ * elections and replica moves.
  */
 export function hasSamePlacement(one: MetadataImage, other: MetadataImage | undefined): boolean {
   return one.brokers === other?.brokers && one.topics === other.topics && one.configs === other.configs;

@@ -216,8 +216,8 @@ function assertRemovedReplicas(
     ({ brokerId }) => !after.replicas.some((replica) => replica.brokerId === brokerId),
   );
   if (!isRemoved || after.partitionEpoch > before.partitionEpoch + 1) return;
-  // The batch that removes the replicas may also change `min.insync.replicas`. The function therefore uses the lower of
-  // the old and the new value.
+  // The batch that removes the replicas may also change `min.insync.replicas`. The function therefore uses the old or
+  // the new value, whichever is lower.
   const needed = Math.min(...images.map((image) => inSyncNeeded(image, topic.topicId, after)));
   assert(
     after.inSync.length >= Math.min(before.inSync.length, needed),
@@ -242,7 +242,7 @@ function assertEpochsGrow(before: PartitionImage, after: PartitionImage): void {
 }
 
 /**
- * Checks that a replica that was placed again is neither in sync nor in the ELR, because its log is empty (M19).
+ * Checks M19: a replica that was placed again has an empty log, so it must be neither in sync nor in the ELR.
  * Exception: an unclean election may elect such a replica.
  */
 function assertPlacements(before: PartitionImage, after: PartitionImage): void {

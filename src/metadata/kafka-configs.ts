@@ -1,6 +1,6 @@
 /**
- * Configs of Kafka that have no effect in Odradek. The metadata stores their values, because some Kafka tools set all
- * configs of a topic, and later compare the configs of the topic with the values that they have set.
+ * Kafka configs that have no effect in Odradek. The metadata stores their values anyway, because some Kafka tools set
+ * all configs of a topic and later check that the values are unchanged.
  */
 import type { ConfigScope } from './image.ts';
 
@@ -9,7 +9,7 @@ export interface KafkaConfig {
   readonly type: 'boolean' | 'compression' | 'integer' | 'long' | 'double' | 'list';
   /** Value that clients read while the config is not set. The value describes how Odradek behaves. */
   readonly defaultValue: string;
-  /** Name of Kafka's broker config with the default value for all topics. */
+  /** Name of the Kafka broker config that sets the default for all topics. */
   readonly brokerName: string | undefined;
   readonly scopes: readonly ConfigScope[];
   readonly format: RegExp;

@@ -12,8 +12,8 @@ const timestampTypes = new Map([
 /** The value of `cleanup.policy` that Kafka clients read and write as an empty list. */
 const noCleanup = 'none';
 /**
- * The value that Odradek stores instead of the largest 64-bit number, which means "no limit" in Kafka. A JavaScript
- * number cannot represent the largest 64-bit number exactly.
+ * In Kafka, the largest 64-bit number means "no limit". A JavaScript number cannot represent it exactly, so Odradek
+ * stores this value instead.
  */
 const largestHere = String(Number.MAX_SAFE_INTEGER);
 export const largestInKafka = '9223372036854775807';
@@ -32,7 +32,9 @@ export function kafkaSpelling(name: string, stored: string): string {
   return timestampTypes.get(stored) ?? stored;
 }
 
-/** Joins the elements of a list config with commas, without spaces, empty elements and repeated elements. */
+/**
+ * Joins the elements of a list config with commas. The function trims spaces, and drops empty and repeated elements.
+ */
 export function listOf(elements: readonly string[]): string {
   return [...new Set(elements.map((element) => element.trim()))].filter((element) => element !== '').join(',');
 }

@@ -1,8 +1,8 @@
 /**
  * Rules that determine the in-sync replicas, the eligible leader replicas (ELR) and the leader of a partition, for
- * example after a broker failure or after the replacement of a disk. A replica joins the ELR if it leaves the in-sync
- * replicas and fewer than `min.insync.replicas` remain. The partition then acknowledges no writes with acks=all, so
- * every replica in the ELR has all acknowledged records.
+ * example after a broker failure or after the replacement of a disk. A replica that leaves the in-sync replicas joins
+ * the ELR if fewer than `min.insync.replicas` remain in sync. In this state, the partition acknowledges no writes with
+ * acks=all, so every replica in the ELR has all acknowledged records.
  */
 import { assert } from '../base/assert.ts';
 import type { BrokerId, TopicId } from '../base/ids.ts';
@@ -26,8 +26,8 @@ export function inSyncNeededFor(image: MetadataImage, topicId: TopicId, replicaC
 }
 
 /**
- * Returns the number of in-sync replicas that a write with acks=all needs. The replicas that a reassignment adds do not
- * increase this number before the reassignment completes (E3).
+ * Returns the number of in-sync replicas that a write with acks=all needs. During a reassignment, the added replicas do
+ * not increase this number (E3).
  */
 export function inSyncNeeded(image: MetadataImage, topicId: TopicId, partition: ReplicasOfPartition): number {
   return inSyncNeededFor(image, topicId, originalReplicas(partition).length);
@@ -49,8 +49,8 @@ export type Members = Required<Pick<PartitionChanged, 'inSync' | 'eligible'>>;
 
 /**
  * Returns whether the broker still has the directory of its replica (M17). If the disk was replaced, the replica keeps
- * the id of its old directory until the controller places an empty replica on the new disk. An operator can therefore
- * connect the old disk again.
+ * the id of its old directory until the controller places an empty replica on the new disk. Until then, an operator can
+ * reconnect the old disk.
  */
 export function hasReplica({ brokers }: MetadataImage, { replicas }: PartitionImage, brokerId: BrokerId): boolean {
   const replica = replicas.find((each) => each.brokerId === brokerId);
@@ -69,9 +69,9 @@ export function placeReplica({ brokerId, directories }: BrokerImage, number: num
 
 /**
  * Returns the change that places empty replicas on replaced disks. Returns undefined if the disks of all replicas are
- * unchanged, or if no intact replica leads the partition. If a reassignment is about to remove a replica, this replica
- * is not placed again. The registration with the new disk has removed the replica from the in-sync replicas and from
- * the ELR, so an election can never choose a replica that this function places again (M19).
+ * unchanged, or if no intact replica leads the partition. The change skips replicas that a reassignment is about to
+ * remove. An election can never choose a replica that this function places again (M19). The replica has been out of
+ * sync and out of the ELR since its broker registered with the new disk.
  */
 export function replacedDiskChange(image: MetadataImage, partition: PartitionImage): PartitionChange | undefined {
   const { replicas, leader, inSync, eligible, failed } = partition;
@@ -105,8 +105,8 @@ function placeAgain(
 
 /**
  * Returns the change that elects an empty replica. This election loses all records of the partition, so only an
- * operator may request it. Returns undefined if at least one replica still has its original disk, because this disk may
- * contain the records, even if its broker is stopped.
+ * operator may request it. Returns undefined if at least one replica still has its original disk. That disk may contain
+ * the records, even if its broker is stopped.
  */
 export function emptyLeaderChange(image: MetadataImage, partition: PartitionImage): PartitionChange | undefined {
   const brokerIds = partition.replicas.map(({ brokerId }) => brokerId);
@@ -172,9 +172,8 @@ function changeOnRestart(
 }
 
 /**
- * Returns the change of a partition when a broker stops, restarts or is fenced: the replica on this broker leaves the
- * in-sync replicas. If no other replica is in sync, the replica stays in sync (M4), but does not lead while its broker
- * is fenced (M7).
+ * Returns the change of a partition when a broker stops, restarts or is fenced. The replica on this broker leaves the
+ * in-sync replicas, unless it is the last one (M4). It does not lead while its broker is fenced (M7).
  */
 export function changeOnDeparture(
   image: MetadataImage,
@@ -216,7 +215,7 @@ function changeOnReturn(
   const isIntact = hasReplica(image, partition, brokerId);
   if (isIntact && inSync.includes(brokerId)) return { leader: brokerId };
   // At this point, no in-sync replica can become the leader. An eligible leader replica (ELR) also has all acknowledged
-  // records, so this replica becomes the leader.
+  // records, so this replica becomes the leader if it is in the ELR.
   if (isIntact && eligible.includes(brokerId))
     return { ...withInSync(image, topic.topicId, partition, [brokerId]), leader: brokerId };
   const isReplica = partition.replicas.some((replica) => replica.brokerId === brokerId);
@@ -241,8 +240,9 @@ export function changeOnReplicaRecovery(
   const topic = image.topics.get(topicId);
   const before = topic?.partitions[number];
   if (topic === undefined || before === undefined) return undefined;
-  // The replica failed as leader, and recovered before it reported the failure, so the metadata still names it as the
-  // leader. The replica has stopped leading in the current epoch, and can lead again only in a new leader epoch.
+  // The replica failed while it was the leader. It recovered before it reported the failure, so the metadata still
+  // lists it as the leader. The replica has stopped leading in the current epoch, and can lead again only in a new
+  // leader epoch.
   if (before.leader === brokerId && before.leaderEpoch === asked)
     return recordOf(image, topic, number, { leader: brokerId });
   if (!before.failed.includes(brokerId)) return undefined;
@@ -253,10 +253,10 @@ export function changeOnReplicaRecovery(
 }
 
 /**
- * Returns the change after a replica has reported a failure: normally, the replica leaves the in-sync replicas. If no
- * other replica is in sync, the failed replica stays in sync (M4), unless a replica in the ELR replaces it. If the
- * topic acknowledges unflushed records and no other replica is in sync or in the ELR, the failed replica continues to
- * lead without the lost records.
+ * Returns the change after a replica has reported a failure: normally, the replica leaves the in-sync replicas. If it
+ * is the last in-sync replica, a replica in the ELR replaces it. Without a replacement, the failed replica stays in
+ * sync (M4). If the topic acknowledges unflushed records and no other replica is in sync or in the ELR, a replica that
+ * has lost records continues to lead without them.
  */
 export function changeOnReplicaFailure(
   image: MetadataImage,
@@ -353,8 +353,8 @@ function nextLeader(
 }
 
 /**
- * The changed fields of a partition, without the epochs. The function `recordOf` converts them to a record, and adds
- * the new epochs.
+ * The changed fields of a partition, without the epochs. The function `recordOf` converts these fields to a record, and
+ * adds the new epochs.
  */
 export type PartitionChange = Omit<
   PartitionChanged,
@@ -379,9 +379,9 @@ export function changesOf(
  * If a partition of a compacted topic gets a new leader, its joining replicas start again with empty logs (M20).
  *
  * If a joining replica copied from two leaders, it could get a deleted record from the first leader. The second leader
- * may have already removed the record and its tombstone, so the joining replica would keep the deleted record. A
- * replica that has been in sync since its placement does not have this problem: compaction deletes a tombstone only
- * while all replicas are in sync, so this replica has received every tombstone.
+ * may have already removed the record and its tombstone. The joining replica would never see the tombstone, and would
+ * keep the record. A replica that has been in sync since its placement does not have this problem. Compaction deletes a
+ * tombstone only while all replicas are in sync, so this replica has received every tombstone.
  */
 function withJoiningPlacedAgain(
   image: MetadataImage,

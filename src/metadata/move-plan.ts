@@ -34,8 +34,8 @@ export interface PlannedMove {
   readonly topic: string;
   readonly partition: number;
   /**
-   * Reason why the scheduler starts the move. Undefined if a command starts the move, or if the move is already in
-   * progress.
+   * Reason why the scheduler starts the move. It is undefined if a command starts the move, or if the move is already
+   * in progress.
    */
   readonly reason: MoveReason | undefined;
   readonly from: readonly BrokerId[];
@@ -49,8 +49,8 @@ export interface PlannedMove {
 export interface MovePlan {
   readonly moves: readonly PlannedMove[];
   /**
-   * `partitions` is the number of partitions that would reject writes with `acks=all` if one of their in-sync replicas
-   * failed. The list contains each time at which this number changes.
+   * A partition is fragile if it would reject writes with `acks=all` after the failure of one more in-sync replica. The
+   * list has an entry for each change in the number of fragile partitions.
    */
   readonly fragile: readonly { readonly atMs: number; readonly partitions: number }[];
   /** The replicas that remain on draining brokers, because no other broker can receive them. */
@@ -126,8 +126,8 @@ class VirtualCluster {
         due.map(({ change }) => change),
         new Map(reasons),
       );
-      // If the scheduler starts no move in this step, it cannot start one before a running copy ends. The simulation
-      // therefore continues at the time when the next copy ends.
+      // If the scheduler starts no move in this step, the next move must wait for a running transfer. The simulation
+      // therefore skips ahead until the next transfer ends.
       const steps = due.length > 0 ? 1 : this.#stepsUntilNextEnd();
       if (steps === undefined) break;
       this.#nowMs += steps * stepMs;
@@ -175,7 +175,10 @@ class VirtualCluster {
     this.#moves.push({ topic, partition, reason, from, to, bytes, startMs, endMs });
   }
 
-  /** Returns the number of simulation steps until the next copy of a replica ends, or undefined if no copy can end. */
+  /**
+   * Returns the number of simulation steps until the next replica has been copied completely, or undefined if no
+   * transfer can finish.
+   */
   #stepsUntilNextEnd(): number | undefined {
     const steps = this.#rates().map(([{ remainingBytes }, stepBytes]) => Math.ceil(remainingBytes / stepBytes));
     return steps.length === 0 ? undefined : Math.max(1, Math.min(...steps));
@@ -193,7 +196,7 @@ class VirtualCluster {
     }
   }
 
-  /** Returns each running copy of a replica, and the number of bytes that it copies in one step of the simulation. */
+  /** Returns each running replica transfer, and the number of bytes that it copies in one step of the simulation. */
   #rates(): readonly (readonly [transfer: Transfer, stepBytes: number])[] {
     const active = [...this.#transfers.values()].filter(({ isWaiting }) => !isWaiting);
     const counts = new Map<BrokerId | undefined, number>();

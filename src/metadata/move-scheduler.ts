@@ -1,9 +1,9 @@
 /**
  * Chooses the replicas that the controller moves to other brokers without a reassignment command.
  *
- * In order of priority, the scheduler adds missing replicas to internal topics, moves replicas away from draining
- * brokers, spreads the replicas of each partition over racks, and moves replicas to brokers that have fewer replicas
- * than the others. If a broker has stopped, its replicas stay on this broker until an operator drains it.
+ * The scheduler first adds missing replicas to internal topics, and then empties draining brokers. Next, it spreads
+ * each partition over racks. Last, it moves replicas to brokers that have fewer replicas than the others. If a broker
+ * has stopped, its replicas stay on this broker until an operator drains it.
  *
  * The scheduler reaches a state in which no replica needs to move (E6): each move adds a missing replica, empties a
  * draining broker, uses one more rack, or reduces the difference between the loads of two brokers.
@@ -37,12 +37,12 @@ export interface ScheduledMove {
 /** Maximum number of replicas that a broker sends and receives at the same time. */
 const movesPerBrokerMax = 16;
 /**
- * Maximum size of all replicas that a broker sends and receives at the same time. A replica that is larger than this
- * limit moves only while the broker copies no other replica. During a copy, the leader also sends all new records to
- * the new replica, so many copies at the same time would delay producers.
+ * Maximum total size of the replicas that a broker sends and receives at the same time. A larger replica moves only
+ * while the broker has no other transfer. During a transfer, the leader also sends all new records to the new replica.
+ * Many concurrent transfers would therefore delay producers.
  */
 const bytesPerBrokerMax = 16 * 1024 * 1024;
-/** A broker gets a replica only if at least this space remains free. */
+/** A broker gets a replica only if at least this much disk space remains free. */
 const freeBytesMin = 256 * 1024 * 1024;
 const checkIntervalMs = 500;
 const internalReplicasMax = 3;
@@ -52,8 +52,8 @@ const shareMin = 0.9;
 export class MoveScheduler {
   #nextMs = 0;
   /**
-   * The brokers that could receive replicas at the last check. `#stableSinceMs` is the time of the last change of this
-   * list.
+   * The brokers that could receive replicas at the last check. `#stableSinceMs` is the time at which this list last
+   * changed.
    */
   #receivers: readonly BrokerId[] = [];
   #stableSinceMs = 0;
@@ -78,8 +78,8 @@ export class MoveScheduler {
 }
 
 /**
- * Returns the names of the partitions whose replicas cannot leave the broker, because no other broker can receive them.
- * Such a replica moves only after a broker has joined, or after the replication factor has been lowered.
+ * Returns the names of the partitions that cannot leave the broker `from`: no other broker can receive their replicas.
+ * They can leave only after a new broker has joined, or after the replication factor has been lowered.
  */
 export function findUnmovablePartitions(image: MetadataImage, from: BrokerId): readonly string[] {
   const receivers = [...image.brokers.values()].filter(
@@ -127,7 +127,7 @@ interface PartitionPlace {
 
 interface ReplicaToMove {
   readonly place: PartitionPlace;
-  /** The broker from which the replica moves away, because this broker has more replicas than the receiving broker. */
+  /** The broker that gives up the replica. It has more replicas than the receiving broker. */
   readonly overloaded: BrokerLoad;
 }
 
@@ -165,8 +165,8 @@ class SchedulingRound {
   /** True if no replica is moving, and no replica needs to move. */
   isComplete = true;
   /**
-   * True if replicas must move for an urgent reason, for example because a broker is draining. Moves that only balance
-   * the loads of the brokers then wait.
+   * True if replicas must move for an urgent reason, for example because a broker is draining. In that case, the
+   * scheduler postpones moves that only balance the load.
    */
   #hasUrgentMoves = false;
   readonly #image: MetadataImage;
@@ -276,10 +276,7 @@ class SchedulingRound {
     );
   }
 
-  /**
-   * Returns true if the leader can send its log now, and a broker without a replica of this partition can receive it
-   * now.
-   */
+  /** Returns true if the leader can send its log now, and a broker without this partition can receive it now. */
   #mayMove({ partition }: PartitionPlace): boolean {
     if (this.#leaderIsBusy(partition)) return false;
     return this.#receivers.some(
@@ -300,8 +297,8 @@ class SchedulingRound {
     if (repeated === undefined) return;
     const isOnNewRack = ({ rack }: BrokerLoad): boolean =>
       rack !== undefined && !loads.some((other) => other.rack === rack);
-    // This check is fast, and comes before the expensive search. If the cluster has fewer racks than a partition has
-    // replicas, the scheduler executes this code for every partition.
+    // This code runs for every partition that has more replicas than there are racks. A fast check therefore comes
+    // before the expensive search.
     if (!this.#receivers.some((load) => isOnNewRack(load) && this.#hasRoom(load, 0))) return;
     if (this.#candidatesFor(place, loads).some(isOnNewRack)) this.#replace(place, [repeated], 'racks');
   }
@@ -341,9 +338,7 @@ class SchedulingRound {
       }
   }
 
-  /**
-   * Returns the average number of replicas of the topic per broker, minus the number of replicas that this broker has.
-   */
+  /** Returns how many replicas of the topic this broker lacks, compared with the average broker. */
   #missingShare({ partitions }: TopicImage, { brokerId }: BrokerLoad): number {
     let all = 0;
     let own = 0;
@@ -356,7 +351,7 @@ class SchedulingRound {
     return all / this.#receivers.length - own;
   }
 
-  /** Finds a partition with a replica that can move to `underloaded` from a broker with more replicas. */
+  /** Finds a replica that can move from a broker with a higher load to `underloaded`. */
   #findReplicaFor(
     underloaded: BrokerLoad,
     { topic, leaders, wanted }: { readonly topic: TopicImage; readonly leaders: LeaderCounts; readonly wanted: number },
@@ -369,8 +364,8 @@ class SchedulingRound {
       for (const place of placesOf(topic, (partition) => this.#canReplace(partition, overloaded, underloaded))) {
         const { replicas } = place.partition;
         const isLeader = replicas[0]?.brokerId === overloaded.brokerId;
-        // The function prefers partitions that have no replica on a new broker. A new broker could be the leader that
-        // must send its log to `underloaded`, but is still busy with the replicas that it receives.
+        // The function prefers partitions that have no replica on a new broker. A new broker is still busy receiving
+        // replicas. If it were the leader, it would also have to send its log to `underloaded`.
         const isOnNewBroker = replicas.some(({ brokerId }) => this.#loadOf(brokerId).replicas < wanted);
         const rank = (isLeader === movesLeader ? 2 : 0) + (isOnNewBroker ? 0 : 1);
         if (best === undefined || rank > best.rank) best = { rank, place };

@@ -19,8 +19,8 @@ import { completeReassignment } from './reassignment.ts';
 import type { PartitionChanged } from './records.ts';
 
 /**
- * Checks all partitions at regular intervals, and returns the changes that two checks in a row have found. A short
- * restart of a broker therefore does not cause an unclean election.
+ * Checks all partitions at regular intervals, and returns a change only if two consecutive checks have found it. A
+ * short restart of a broker therefore does not cause an unclean election.
  */
 export class PeriodicChanges {
   #nextMs: number | undefined;
@@ -43,10 +43,7 @@ export class PeriodicChanges {
   }
 }
 
-/**
- * Returns a text that identifies a change. If two checks in a row find the same change, its text is equal in both
- * checks.
- */
+/** Returns a text that identifies a change. The same change produces the same text in two consecutive checks. */
 function keyOf({ topicId, partition, leaderEpoch, replicas = [] }: PartitionChanged): string {
   const filled = replicas.filter(({ placedAt }) => placedAt === undefined).map(({ directory }) => directory);
   return [topicId, partition, leaderEpoch, ...filled].join(' ');
@@ -71,7 +68,10 @@ function findChanges(image: MetadataImage): readonly PartitionChanged[] {
   });
 }
 
-/** Returns true if the preferred leader leads, no disk was replaced, and the partition is not being reassigned. */
+/**
+ * Returns true if the preferred leader is the current leader, no disk was replaced, and the partition is not being
+ * reassigned.
+ */
 function isUnchanged(
   { leader, replicas, reassignment }: PartitionImage,
   directories: ReadonlyMap<BrokerId, readonly DirectoryId[]>,

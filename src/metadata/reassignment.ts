@@ -1,7 +1,7 @@
 /**
  * Reassigns the replicas of a partition to other brokers. A reassignment first adds empty replicas, which copy the log
- * of the leader. When all added replicas are in sync, one record removes the replicas that are not in the target, and
- * ends the reassignment.
+ * of the leader. When all added replicas are in sync, one record ends the reassignment. This record removes the
+ * replicas that are not in the target.
  */
 import { assert } from '../base/assert.ts';
 import type { BrokerId, TopicId } from '../base/ids.ts';
@@ -39,8 +39,9 @@ export function findReassignmentObstacle(
   const remaining = inSync.filter((brokerId) => target.includes(brokerId));
   const needed = inSyncNeededFor(image, topicId, target.length);
   const removesReplicas = replicas.length > target.length;
-  // With too few in-sync replicas, a reassignment can complete only if it removes no replica, and does not increase the
-  // number of in-sync replicas that writes need. A reassignment that an operator has cancelled meets both conditions.
+  // If too few replicas are in sync, a reassignment can complete only on two conditions: it removes no replica, and it
+  // does not raise the required number of in-sync replicas. A reassignment that an operator has cancelled meets both
+  // conditions.
   if (remaining.length < needed && (removesReplicas || needed > inSyncNeeded(image, topicId, partition)))
     return { type: 'too-few-in-sync', inSync: remaining.length, needed };
   if (!removesReplicas) return undefined;
@@ -82,9 +83,9 @@ export function completeReassignment(
 }
 
 /**
- * Returns the change that starts a reassignment, or gives a new target to the reassignment in progress. If the
- * reassignment in progress has added replicas that are not in the new target, this change removes them immediately.
- * Returns undefined if the partition already has this target, and a reason if the partition cannot be reassigned.
+ * Returns the change that starts a reassignment, or gives a new target to the reassignment in progress. The change
+ * immediately removes any added replicas that are not in the new target. Returns undefined if the partition already has
+ * this target. If the partition cannot be reassigned, the function returns the reason.
  */
 export function reassign(
   image: MetadataImage,

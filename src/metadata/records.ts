@@ -20,8 +20,8 @@ import type {
 /** One log entry: the changes of one or several commands, or a change that the controller made without a command. */
 export interface MetadataBatch {
   /**
-   * Number of the batch. If this number is not one higher than the number of the previous batch, every node ignores the
-   * batch, because an earlier batch is missing in the log.
+   * Number of the batch. It must directly follow the number of the previous batch. Otherwise, an earlier batch is
+   * missing from the log, and every node ignores this batch.
    */
   readonly number: number;
   /**
@@ -62,17 +62,14 @@ export type MetadataRecord =
   | { readonly type: 'quota-set'; readonly quota: Quota }
   | { readonly type: 'credential-removed'; readonly user: string; readonly mechanism: ScramMechanism }
   | { readonly type: 'feature-level-set'; readonly name: string; readonly level: number }
-  /** All producer ids below `nextProducerId` are assigned. */
+  /** All producer ids below `nextProducerId` have been assigned. */
   | { readonly type: 'producer-ids-allocated'; readonly nextProducerId: number };
 
 export interface TopicCreatedRecord {
   readonly type: 'topic-created';
   readonly topicId: TopicId;
   readonly name: string;
-  /**
-   * Undefined if the record comes from the log: the revision is then the index of the log entry. Only a snapshot
-   * contains this field.
-   */
+  /** Only a snapshot contains this field. For a record in the log, the revision is the index of the log entry. */
   readonly changedRevision: LogIndex | undefined;
 }
 
@@ -83,16 +80,13 @@ export type BrokerRegistered = Omit<
 > & {
   readonly type: 'broker-registered';
   readonly endpoints: RegisteredEndpoints;
-  /**
-   * Undefined if the record comes from the log: the broker epoch is then the index of the log entry. Only a snapshot
-   * contains this field.
-   */
+  /** Only a snapshot contains this field. For a record in the log, the broker epoch is the index of the log entry. */
   readonly brokerEpoch: BrokerEpoch | undefined;
 };
 
 /**
- * A replica in a record. If the record places the replica, `placedAt` is undefined, and the replay sets it to the index
- * of the log entry.
+ * A replica in a record. If the record creates a new placement, `placedAt` is undefined, and the replay sets it to the
+ * index of the log entry.
  */
 export type PlacedReplica = Omit<Replica, 'placedAt'> & { readonly placedAt: LogIndex | undefined };
 
@@ -102,10 +96,7 @@ export interface PartitionCreated {
   readonly partition: Omit<PartitionImage, 'replicas'> & { readonly replicas: readonly PlacedReplica[] };
 }
 
-/**
- * Changes a partition. If an optional field is missing in the record, the partition keeps its previous value of this
- * field.
- */
+/** Changes a partition. Fields that the record omits keep their previous values. */
 export interface PartitionChanged {
   readonly type: 'partition-changed';
   readonly topicId: TopicId;

@@ -1,6 +1,6 @@
 /**
  * Replays metadata records into an image. A replay does not check whether the controller may write a record. An
- * assertion in this file fails only after a bug of the controller.
+ * assertion in this file fails only if the controller has a bug.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import type { BrokerId, TopicId } from '../base/ids.ts';
@@ -41,8 +41,8 @@ interface OwnedTopic extends TopicImage {
 }
 
 /**
- * Changes topics during a replay. The images are immutable, so the first change of a topic copies the topic, and all
- * further changes modify this copy.
+ * Changes topics during a replay. The images are immutable, so the editor copies a topic before its first change, and
+ * applies all changes to the copy.
  */
 class TopicEditor {
   readonly #topics;
@@ -107,7 +107,7 @@ class TopicEditor {
     this.#count(partition, 1);
   }
 
-  /** Sets the revision of the topic, except for a topic from a snapshot, which already has the correct revision. */
+  /** Sets the revision of the topic. A topic from a snapshot already has the correct revision and keeps it. */
   touch(topicId: TopicId, revision: LogIndex): void {
     const topic = this.#own(topicId);
     if (!this.#restored.has(topicId)) topic.changedRevision = revision;
@@ -183,9 +183,8 @@ function placeReplicas(replicas: readonly PlacedReplica[], revision: LogIndex): 
 }
 
 /**
- * Sets `placedAt` of new replicas to the revision. All other replicas keep the `placedAt` of the image, because the
- * value in the record may be wrong: the controller may have created the record before it knew the index of the log
- * entry that placed the replica.
+ * Sets `placedAt` of new replicas to the revision. All other replicas keep their `placedAt` from the image, because the
+ * value in the record may be wrong. The controller may create a record before it knows the log index of the placement.
  */
 function changeReplicas(
   before: readonly Replica[],
@@ -281,7 +280,7 @@ export class MetadataReplay {
   }
 
   /**
-   * Applies the records of a batch. If the batch before it is missing in the log, the method applies no records and
+   * Applies the records of a batch. If the previous batch is missing from the log, the method applies no records and
    * returns false.
    */
   addBatch(index: LogIndex, batch: MetadataBatch): boolean {
@@ -406,8 +405,8 @@ export class MetadataReplay {
   }
 
   #removeBroker(brokerId: BrokerId): void {
-    // A replay normally updates the replica counts of the brokers after its last record. Earlier records of this replay
-    // may have moved the last replicas away from this broker, so the method updates its count now.
+    // Replica counts are normally updated at the end of a replay. This broker's count is updated now, because earlier
+    // records of the replay may have moved its remaining replicas away.
     this.#addLoad(brokerId, this.#topics.takeLoad(brokerId));
     const { replicaCount } = this.#mustGetBroker(brokerId);
     assert(replicaCount === 0, 'M5: only a broker without replicas may be removed', { brokerId, replicaCount });

@@ -83,7 +83,7 @@ function byEntry(requests: MetadataSnapshot['requests']): ReadonlyMap<LogIndex, 
 function resourceOf(key: string): ConfigResource {
   const [scope = '', id] = key.split('/');
   if (id === undefined) return { scope: 'cluster' };
-  // The name of a group can contain slashes, so it consists of all text after the first slash.
+  // The group name is all text after the first slash, because the name itself can contain slashes.
   if (scope === 'group') return { scope, groupId: groupId(key.slice(scope.length + 1)) };
   return scope === 'broker'
     ? { scope: 'broker', brokerId: brokerId(Number(id)) }

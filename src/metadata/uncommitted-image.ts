@@ -13,16 +13,16 @@ import type { AnsweredRequest, MetadataBatch, MetadataRecord } from './records.t
 import { MetadataReplay, type RequestCacheLimits } from './replay.ts';
 
 /**
- * If a batch contains several commands, it has at most this number of requests, and at most `recordsPerSharedBatchMax`
- * records. Log entries therefore stay small.
+ * If a batch contains several commands, it has at most `requestsPerBatchMax` requests, and at most
+ * `recordsPerSharedBatchMax` records. Log entries therefore stay small.
  */
 const requestsPerBatchMax = 256;
 const recordsPerSharedBatchMax = 1024;
 
 /**
- * Returns true if the records can be added to the batch. Some records use the index of their log entry as an id, so two
- * records that need different ids must be in different batches (M8). If a batch has `dependentCallIds`, no records may
- * be added to it: the responses to these calls describe the image after the batch, and would not include the added
+ * Returns true if the records can be added to the batch. Some records use the index of their log entry as an id. If two
+ * records need different ids, they must be in different batches (M8). If a batch has `dependentCallIds`, no records may
+ * be added to it. The responses to these calls describe the image after the batch, and would not include the added
  * records.
  */
 function canShareBatch(
@@ -33,8 +33,8 @@ function canShareBatch(
   if (!hasMetadataLevel(image, sharedBatchesLevel)) return false;
   if (dependentCallIds.length > 0 || requests.length >= requestsPerBatchMax) return false;
   if (records.length + further.length > recordsPerSharedBatchMax) return false;
-  // The removal of a broker needs a separate batch. A broker can be removed only if it has no replicas, and the replica
-  // count is updated only at the end of each batch.
+  // The removal of a broker needs a separate batch. The removal requires a replica count of 0, and this count is
+  // updated only at the end of each batch.
   if ([...records, ...further].some(({ type }) => type === 'broker-removed')) return false;
   const identified = new Set(further.map(identifiedByRevision));
   identified.delete(undefined);
@@ -43,7 +43,7 @@ function canShareBatch(
 
 /**
  * Some records use the index of their log entry as an id: as the broker epoch, as the revision of a topic, or as
- * `placedAt` of a replica (M19). For such a record, the function returns a text. Two records with the same text must be
+ * `placedAt` of a replica (M19). For such a record, the function returns a key. Two records with the same key must be
  * in different batches.
  */
 function identifiedByRevision(record: MetadataRecord): string | undefined {
@@ -100,9 +100,9 @@ interface OwnedBatch extends PendingBatch {
 
 /**
  * Contains the batches that are not committed yet, and the image that includes them. When a batch fails, this class
- * also removes all later batches, because they depend on the failed batch. Broker epochs and other ids are the index of
- * a log entry. If a log entry gets another index than this class expected, for example after a voter change, the class
- * builds the image again with the correct ids.
+ * also removes all later batches, because they depend on the failed batch. Broker epochs and some other ids are log
+ * indexes. A log entry can get an unexpected index, for example after a voter change. In that case, the class rebuilds
+ * the image with the correct ids.
  */
 export class UncommittedImage {
   #image: MetadataImage;
@@ -121,7 +121,7 @@ export class UncommittedImage {
     this.#nextBatchId = nextBatchId;
   }
 
-  /** The uncommitted image. Exception: its request cache contains only committed requests. */
+  /** The uncommitted image. Its request cache, however, contains only committed requests. */
   get image(): MetadataImage {
     return this.#image;
   }
@@ -219,8 +219,8 @@ export class UncommittedImage {
   }
 
   /**
-   * Builds the image again from the committed image and the pending batches. The committed image may already include a
-   * pending batch that the driver has not reported as committed yet. The method skips such a batch.
+   * Builds the image again from the committed image and the pending batches. The method skips pending batches that are
+   * already in the committed image. The driver has not reported these batches as committed yet.
    */
   #rebuild(committed: MetadataImage): void {
     const replay = new MetadataReplay(committed, this.#limits);

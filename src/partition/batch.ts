@@ -1,6 +1,6 @@
 /**
  * Record batches in the form that the core uses: the bytes, and the header fields that the core needs. Only the leader
- * changes the bytes: it writes the base offset and the leader epoch into two fields that the checksum does not include.
+ * changes the bytes: it writes the base offset and the leader epoch. The checksum does not include these two fields.
  */
 import { assert } from '../base/assert.ts';
 import { leaderEpoch, offset, offsetAfter, type LeaderEpoch, type Offset } from '../base/positions.ts';
@@ -29,7 +29,7 @@ export interface NewBatch {
   readonly isTransactional: boolean;
   /** The outcome of a transaction; undefined if the batch does not end a transaction. */
   readonly marker: TransactionMarker | undefined;
-  /** Undefined if the batch has no producer id. The leader then cannot detect retries. */
+  /** This field is undefined if the batch has no producer id. Without an id, the leader cannot detect retries. */
   readonly producer: BatchProducer | undefined;
 }
 

@@ -50,7 +50,7 @@ export function onProduce(core: PartitionCore, event: ProduceEvent): void {
     return problem === undefined ? append(core, role, event) : reject(problem);
   }
   const sequence = batch.producer === undefined ? undefined : core.producers.check(batch.producer);
-  // The leader checks first whether the batch is a duplicate. The log already contains the records of a duplicate, so
+  // The leader first checks whether the batch is a duplicate. The log already contains the records of a duplicate, so
   // the response must not be an error that means "nothing was written".
   if (sequence?.type === 'duplicate') return answerDuplicate(core, role, event, sequence.batch);
   const unverified = batch.isTransactional ? findTransactionProblem(core, event) : undefined;
@@ -101,8 +101,8 @@ function findTransactionProblem(
 }
 
 /**
- * T4: a late marker must not end a later transaction of the same producer. A replaced coordinator may still send the
- * markers of a transaction that the next coordinator has already ended.
+ * T4: a late marker must not end a later transaction of the same producer. For example, an old coordinator may still
+ * send markers after the new coordinator has ended the transaction.
  */
 function findMarkerProblem(
   { producers: { transactions } }: PartitionCore,
@@ -117,7 +117,9 @@ function findMarkerProblem(
   return transactionStart === event.transactionStart ? undefined : { type: 'other-transaction', transactionStart };
 }
 
-/** Answers a duplicate batch with the offset of the original batch, when the original is acknowledged (I2). */
+/**
+ * Waits until the original batch is acknowledged, and then answers the duplicate with the offset of the original (I2).
+ */
 function answerDuplicate(core: PartitionCore, role: LeaderRole, event: ProduceEvent, original: RecentBatch): void {
   const { requestId, acks, deadlineMs, client } = event;
   const { baseOffset, nextOffset } = original;

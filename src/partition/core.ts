@@ -24,15 +24,15 @@ import { idle, type PartitionRole } from './roles.ts';
 export interface DelayedFetch extends DelayedRequest {
   readonly event: FetchEvent;
   /**
-   * The fetch waits until the log has this number of committed bytes (`log.bytes`): the bytes below the fetch offset,
-   * and the requested minimum size of the response.
+   * The fetch waits until the log has this number of committed bytes (`log.bytes`). The number is the sum of the bytes
+   * below the fetch offset and the requested minimum response size.
    */
   readonly bytesMin: number;
 }
 
 /**
- * Maximum number of attach messages that wait because this replica does not know their leader epoch yet. A follower
- * whose attach message was dropped because of this limit attaches again later.
+ * Maximum number of attach messages that this replica keeps until it learns their leader epoch. If a message is dropped
+ * because of this limit, the follower attaches again later.
  */
 const earlyAttachesMax = 16;
 
@@ -58,8 +58,8 @@ export class PartitionCore {
   /** Id of the latest push. The ids start again at 0 only after the broker has registered again. */
   lastPushId = 0;
   /**
-   * Undefined while the replica works. A failure ends after a repair, after the log was opened again, or with a new
-   * election.
+   * The current failure; undefined while the replica is healthy. A repair, a reopened log or a new election ends the
+   * failure.
    */
   failure: ReplicaFailure | undefined;
   /** This replica must not lead again in this epoch, because its log may lack records that it wrote in the epoch. */
@@ -68,8 +68,8 @@ export class PartitionCore {
   /** Attach messages for an epoch that this replica does not know yet. */
   readonly #earlyAttaches = new Map<BrokerId, AttachMessage>();
   /**
-   * True if the driver has opened the log again after a failure, and the core has not reported this to the controller
-   * yet.
+   * True if the driver has reopened the log after a failure, and the core has not reported the recovery to the
+   * controller yet.
    */
   mustReportRecovered: boolean;
   #highWatermark: Offset;
@@ -117,8 +117,8 @@ export class PartitionCore {
   }
 
   /**
-   * Latest leader epoch in which the high watermark was valid. Only an unclean election after this epoch can make it
-   * invalid.
+   * Latest leader epoch in which the high watermark was valid. Only an unclean election after this epoch can invalidate
+   * it.
    */
   get highWatermarkEpoch(): LeaderEpoch | undefined {
     return this.#highWatermarkEpoch;
@@ -137,15 +137,15 @@ export class PartitionCore {
   }
 
   /**
-   * The last stable offset is never below the log start offset, even if a deleted transaction seems to be open: an
-   * unclean election can remove the marker of a transaction whose records are already deleted.
+   * The last stable offset is never below the log start offset, even if a deleted transaction seems to be open. A
+   * transaction seems to be open if its records are already deleted and an unclean election then removes its marker.
    */
   get lastStableOffset(): Offset {
     const stable = this.producers.transactions.lastStableOffset(this.#highWatermark);
     return stable < this.logStart.committed ? this.logStart.committed : stable;
   }
 
-  /** Lowers the high watermark after an unclean election that is reported as possible loss (P12). */
+  /** Lowers the high watermark after an unclean election. The possible loss of records is reported (P12). */
   lowerHighWatermark(cut: Offset): void {
     if (cut < this.#highWatermark) this.#highWatermark = cut;
   }
@@ -157,10 +157,9 @@ export class PartitionCore {
   }
 
   /**
-   * P11: a replica that may have lost records has all committed records again when another leader returns it to the
-   * in-sync replicas. A replica may lack records although it is in the in-sync replicas, because the controller may not
-   * know about the loss yet. If no other replica has led since the loss, the membership in the in-sync replicas does
-   * not prove that this replica has all committed records.
+   * P11: after a possible loss, another leader must add this replica to the in-sync replicas again. Only then is the
+   * replica known to have all committed records. If no other replica has led after the loss, the in-sync list proves
+   * nothing: the controller may not know about the loss yet.
    */
   clearLossOnRejoin({ inSync, leader }: PartitionMetadata): void {
     if (this.possibleLoss === undefined || leader === this.brokerId) return;
@@ -210,8 +209,8 @@ export class PartitionCore {
   }
 
   /**
-   * Reports a message that this replica ignores because the message belongs to another placement. Within one placement,
-   * lost and late messages are normal, and the core does not report them.
+   * Reports an ignored message only if it belongs to another placement. Within one placement, lost and late messages
+   * are normal, and the core does not report them.
    */
   reportIgnored(from: BrokerId, { type: message, placedAt }: PartitionMessage, expected: LogIndex): void {
     if (placedAt !== expected) this.emit({ type: 'placement-rejected', from, message, placedAt, expected });
@@ -279,7 +278,7 @@ export class PartitionCore {
 
 /**
  * The log start offset never decreases, even after a change of the leader (P15). The leader proposes a log start
- * offset, and every in-sync replica stores it durably. Then the leader commits the log start offset: consumers get it
+ * offset, and every in-sync replica stores it durably. Then the leader commits the log start offset: consumers see it
  * in responses, and brokers may delete the segments below it.
  */
 class LogStart {
@@ -291,8 +290,8 @@ class LogStart {
   constructor({ logStartOffset, localLogStartOffset }: OpenedLog) {
     this.written = logStartOffset;
     this.proposed = logStartOffset;
-    // Brokers delete segments only below the committed log start offset, so the committed log start offset is at least
-    // the local log start offset. The committed log start offset must not exceed the stored log start offset.
+    // The committed log start offset is at least the local one, because brokers delete segments only below the
+    // committed offset. It must not exceed the stored log start offset.
     this.committed = localLogStartOffset < logStartOffset ? localLogStartOffset : logStartOffset;
   }
 

@@ -10,8 +10,8 @@ import type { RequestId } from './events.ts';
 
 export class TickTimer {
   /**
-   * Start time of the timer. The value is undefined if the timer is stopped, and `begun` if the timer waits for the
-   * next tick to get its start time.
+   * Start time of the timer. The value is undefined if the timer is stopped. It is `begun` between `start()` and the
+   * next tick.
    */
   #startedMs: number | 'begun' | undefined;
 
@@ -39,9 +39,9 @@ export class TickTimer {
   }
 
   /**
-   * Returns the time at which the timer needs a tick. A timer without a start time needs a tick soon, but not
-   * immediately. Otherwise, each message would cause one more tick. `nowMs` is the time of the last tick, so the
-   * returned time can be in the past after a period without ticks.
+   * Returns the time at which the timer needs a tick. A timer without a start time needs a tick soon. It does not
+   * request an immediate tick, because each message would then cause an extra tick. `nowMs` is the time of the last
+   * tick. After a period without ticks, the result can therefore be in the past.
    */
   dueMs(nowMs: number, timeoutMs: number): number {
     if (this.#startedMs === undefined) return Infinity;
@@ -100,9 +100,9 @@ export class DelayedRequests<Request extends DelayedRequest> {
   }
 }
 
-// Produce requests whose batches are appended but not acknowledged. Requests with `acks=all` wait for the high
-// watermark, and requests with `acks=leader` for the written offset. Each queue acknowledges its requests in the order
-// of their arrival, so a retry of an old batch waits for all earlier requests in its queue.
+// The produce requests whose batches are appended but not yet acknowledged. Requests with `acks=all` wait for the high
+// watermark, and requests with `acks=leader` wait for the written offset. Each queue acknowledges its requests in the
+// order of their arrival. A retry of an old batch therefore waits for all earlier requests in its queue.
 
 export interface DelayedProduce {
   readonly requestId: RequestId;
@@ -130,8 +130,8 @@ export class DelayedProduces {
   }
 
   /**
-   * Returns true if the client may add a request. The queue must have more free entries than the client already uses,
-   * so one client can use at most half of the queue.
+   * Returns true if the client may add a request. The number of free entries must exceed the number of this client's
+   * entries. One client can therefore use at most half of the queue.
    */
   hasRoomFor(client: string | undefined): boolean {
     const free = this.#countMax - this.count;

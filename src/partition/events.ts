@@ -39,16 +39,16 @@ export interface ProduceEvent extends Request {
   /** The client is undefined if the broker itself writes the batch. */
   readonly client?: string | undefined;
   /**
-   * Undefined in the first attempt. If the core rejects the batch with the problem `unverified-transaction`, the broker
-   * asks the transaction coordinator whether the transaction is open, and then repeats the batch with the number from
-   * this problem.
+   * This field is undefined in the first attempt. If the core rejects the batch with `unverified-transaction`, the
+   * broker asks the transaction coordinator whether the transaction is open. It then retries the batch with the
+   * `verification` number from the rejection.
    */
   readonly verification?: number | undefined;
   /** If true, a batch without `verification` is rejected even if its transaction is already open in the partition. */
   readonly isOwnerUnverified?: boolean | undefined;
   /**
-   * Only for a marker: the first offset of the transaction that the marker must end (T4). If the offset is undefined,
-   * the producer must have no open transaction.
+   * Only markers use this field. It is the first offset of the transaction that the marker must end (T4). If the offset
+   * is undefined, the producer must have no open transaction.
    */
   readonly transactionStart?: Offset | undefined;
   /**
@@ -64,8 +64,8 @@ export interface FetchEvent extends Request {
   /** The default is `read-uncommitted`. */
   readonly isolation?: IsolationLevel | undefined;
   /**
-   * If no committed record exists at the offset `from` yet, the fetch waits until this number of bytes is committed.
-   * Otherwise, the replica responds immediately, even with fewer bytes.
+   * If the record at the offset `from` is committed, the replica responds immediately, even with fewer bytes.
+   * Otherwise, the fetch waits until this number of bytes is committed.
    */
   readonly bytesMin: number;
   readonly allowFollower: boolean;
@@ -73,7 +73,10 @@ export interface FetchEvent extends Request {
 
 export interface DeleteRecordsEvent extends Request {
   readonly type: 'delete-records';
-  /** The leader deletes the records below this offset; if it is undefined, the records below the last stable offset. */
+  /**
+   * The leader deletes the records below this offset. If the value is undefined, it deletes the records below the last
+   * stable offset.
+   */
   readonly before: Offset | undefined;
 }
 
@@ -89,9 +92,9 @@ export interface LogAdvancedEvent {
 }
 
 /**
- * `accepted`: the change is in the quorum log, and the core will receive new metadata. `refused`: the controller did
- * not make the change and will not make it later. `unknown`: every other outcome, such as a timeout or a changed
- * partition epoch.
+ * `accepted` means that the change is in the quorum log, and the core will receive new metadata. `refused` means that
+ * the controller did not make the change and never will. Every other outcome, such as a timeout or a changed partition
+ * epoch, is `unknown`.
  */
 export type ProposalOutcome = 'accepted' | 'refused' | 'unknown';
 
@@ -109,7 +112,7 @@ export type PartitionEvent =
   | FetchEvent
   | DeleteRecordsEvent
   | { readonly type: 'fetch-cancelled'; readonly requestId: RequestId }
-  /** Retention proposes that the leader raises the log start offset. Followers ignore this event. */
+  /** Retention asks the leader to raise the log start offset. Followers ignore this event. */
   | { readonly type: 'retention'; readonly before: Offset }
   /** Compaction has removed the records of all transactions that were aborted below this offset. */
   | { readonly type: 'compacted'; readonly upTo: Offset }
@@ -154,7 +157,10 @@ export type PartitionEvent =
       readonly epochs: readonly EpochStart[];
       readonly producers: ProducerTable;
     }
-  /** At the offset `from`, the leader of the given epoch has no batch, or a different batch than this replica. */
+  /**
+   * The leader of the given epoch has no batch at the offset `from`, or its batch differs from the batch of this
+   * replica.
+   */
   | { readonly type: 'damage-diverged'; readonly from: Offset; readonly leaderEpoch: LeaderEpoch };
 
 // Duties of the driver.
@@ -163,7 +169,7 @@ export type PartitionEvent =
 // A driver may therefore delay effects or run them concurrently. The messages of `send` and `push` effects can be lost.
 //
 // 1. The driver passes events to the core one at a time, in order, and never while `step` runs. The driver creates the
-//    core after the registration of the broker and after the opening of the log.
+//    core after the broker has registered and the log is open.
 //
 // 2. For each `append`, `truncate`, `reset` and `write-log-start` effect, the driver calls the log once, in the order
 //    of the effects. The driver answers `truncate` and `reset` with `log-truncated`, after all earlier appends. The
@@ -173,7 +179,7 @@ export type PartitionEvent =
 //    such records, the broker must register again.
 //
 // 3. For `push`, the driver reads at least one whole batch from offset `from` on, up to `bytesMax` bytes. The driver
-//    sends the batches together with the other fields of the effect, on the connection that the field `lane` selects.
+//    sends the batches together with the other fields of the effect, on the connection that `lane` selects.
 //    The driver answers each `push` with `pushed`, even without a connection. The driver reports `damage-found` if the
 //    bytes of a batch are damaged. If the batches are deleted, the driver sends no batches and answers with `next`
 //    equal to `from`.
@@ -189,8 +195,8 @@ export type PartitionEvent =
 //    restart, it passes the stored value to the new core.
 
 /**
- * This replica does not lead the partition. The client should send the request to the broker `leader`, if it is
- * defined.
+ * This replica does not lead the partition. The client should send the request to the broker in `leader`, if this field
+ * is set.
  */
 export type NotLeader = {
   readonly type: 'not-leader';
@@ -205,7 +211,7 @@ export type EpochProblem =
 /** The request had no effect, because this replica has reached a limit. */
 export type LimitReached = { readonly type: 'limit-reached'; readonly limit: string };
 
-/** P17: a request that is rejected with one of these problems has not appended its batch. */
+/** P17: if a request is rejected with one of these problems, its batch was not appended. */
 export type ProduceProblem =
   | NotLeader
   | EpochProblem
@@ -224,12 +230,13 @@ export type TransactionProblem =
   /** The transaction of an earlier producer epoch has not ended in this partition yet. */
   | { readonly type: 'transaction-ending' }
   /**
-   * This partition already contains a marker from a later coordinator, so the marker comes from a replaced coordinator.
+   * This partition already contains a marker from a later coordinator, so the new marker must come from a replaced
+   * coordinator.
    */
   | { readonly type: 'fenced-coordinator'; readonly coordinatorEpoch: number }
   /**
-   * The marker belongs to another transaction. If the producer has an open transaction, this open transaction starts at
-   * `transactionStart`.
+   * The marker belongs to another transaction. If the producer has an open transaction, `transactionStart` is its first
+   * offset.
    */
   | { readonly type: 'other-transaction'; readonly transactionStart: Offset | undefined };
 
@@ -274,8 +281,8 @@ export interface InSyncProposal {
   readonly leaderEpoch: LeaderEpoch;
   readonly partitionEpoch: PartitionEpoch;
   /**
-   * Proposed in-sync replicas. The controller rejects a replica if its broker has registered again since the proposal
-   * (KIP-903), or if the replica was removed and assigned again.
+   * Proposed in-sync replicas. The controller rejects a replica if its broker has registered again after the proposal
+   * (KIP-903). It also rejects a replica that was removed from the broker and later assigned to it again.
    */
   readonly members: readonly {
     readonly brokerId: BrokerId;
@@ -295,8 +302,8 @@ export interface PushEffect extends ReplicationSession, LeaderPositions {
   readonly from: Offset;
   readonly bytesMax: number;
   /**
-   * Selects the connection for the push: `tail` for in-sync followers, and `catch-up` for all other followers, so that
-   * a follower that is out of sync does not delay the in-sync followers.
+   * Selects the connection for the push: `tail` for in-sync followers, and `catch-up` for all other followers. This
+   * way, an out-of-sync follower does not delay the in-sync followers.
    */
   readonly lane: 'tail' | 'catch-up';
 }
@@ -314,9 +321,12 @@ export type PartitionEffect =
   | { readonly type: 'append'; readonly batches: readonly AssignedBatch[]; readonly awaited: RequiredDurability }
   | { readonly type: 'truncate'; readonly generation: number; readonly end: Offset }
   | ResetEffect
-  /** Stores the log start offset after the log is durable up to this offset, but deletes no records. */
+  /**
+   * Waits until the log is durable up to the log start offset, and then stores this offset. The effect deletes no
+   * records.
+   */
   | { readonly type: 'write-log-start'; readonly logStartOffset: Offset }
-  /** Deletes the segments below this offset, which clients can no longer read. The driver answers with `dropped`. */
+  /** Deletes the segments below this offset. Clients can no longer read them. The driver answers with `dropped`. */
   | { readonly type: 'delete-below'; readonly logStartOffset: Offset }
   /** The driver answers with `repaired`, after all earlier effects on the log. */
   | { readonly type: 'repair' }
@@ -326,8 +336,7 @@ export type PartitionEffect =
   // Messages to the controller:
   | { readonly type: 'propose-in-sync'; readonly proposal: InSyncProposal }
   /**
-   * After `lost-records`, only an unclean election may elect this replica, until another leader has restored its
-   * records.
+   * After `lost-records`, a clean election must not choose this replica until another leader has restored its records.
    */
   | { readonly type: 'report-replica-failure'; readonly reason: ReplicaFailure }
   | { readonly type: 'replica-recovered' }
@@ -353,7 +362,7 @@ export type PartitionEffect =
   /** The follower ignored the push and requests the records again. */
   | { readonly type: 'push-refused'; readonly from: BrokerId; readonly logEndOffset: Offset }
   | MessageRejected
-  /** This replica ignored a message that belongs to an earlier or later assignment of a replica to its broker (P20). */
+  /** This replica ignored a message that belongs to an earlier or later placement (P20). */
   | {
       readonly type: 'placement-rejected';
       readonly from: BrokerId;
@@ -363,7 +372,7 @@ export type PartitionEffect =
     };
 
 /**
- * This replica has rejected an invalid message of another replica. The two replicas then start a new replication
+ * This replica has rejected an invalid message from another replica. The two replicas then start a new replication
  * session.
  */
 export interface MessageRejected {

@@ -1,10 +1,10 @@
 /**
  * The state that a leader keeps about one follower in its leader epoch.
  *
- * A replication session and confirmed offsets belong to one placement of the replica, in one registration of its broker
- * (P11, P20). Within one epoch, a follower never truncates records that match the log of its leader, so confirmed
- * offsets remain valid after a session ends. The follower must confirm its offsets again if it attaches with a shorter
- * log than before, or if it has left the in-sync replicas.
+ * The replication session and the confirmed offsets belong to one placement of the replica, in one registration of its
+ * broker (P11, P20). Within one epoch, a follower never truncates records that match the log of its leader. Confirmed
+ * offsets therefore remain valid after a session ends. The follower must confirm its offsets again if it attaches with
+ * a shorter log than before, or if it has left the in-sync replicas.
  */
 import { assert } from '../base/assert.ts';
 import type { Offset } from '../base/positions.ts';
@@ -29,7 +29,7 @@ export interface FollowerSession extends SessionId {
   pushId: number | undefined;
   /**
    * True if the driver could not read the batches of the last push. The leader retries the push when the reply timer
-   * expires, because an immediate retry would run in a loop while the disk fails.
+   * expires, because an immediate retry would cause a busy loop while the disk is failing.
    */
   isUnreadable: boolean;
   lastSentPositions: LeaderPositions | undefined;
@@ -40,13 +40,16 @@ export class FollowerProgress {
   #replica: ReplicaMetadata;
   session: FollowerSession | undefined;
   confirmed: ConfirmedOffsets | undefined;
-  /** The lag timer measures how long the follower has lacked a record that the leader had at the start of the timer. */
+  /** The lag timer runs until the follower has all records that the leader had when the timer started. */
   readonly lagTimer = new TickTimer();
   #lagOffset: Offset | undefined;
-  /** Measures how long the follower has had no working replication session, even if the follower has all records. */
+  /**
+   * Measures how long the follower has been without a working replication session. The timer runs even if the follower
+   * has all records.
+   */
   readonly unreachableTimer = new TickTimer();
   #attachesSinceProgress = 0;
-  /** Measures how long the leader has waited for a message of a follower that has not confirmed all offsets. */
+  /** While the follower has not confirmed all offsets, this timer measures the wait for its next message. */
   readonly replyTimer = new TickTimer();
 
   constructor(replica: ReplicaMetadata) {
@@ -69,7 +72,7 @@ export class FollowerProgress {
   /**
    * Discards the offsets that the follower has confirmed (P11). The follower may have left the in-sync replicas because
    * its disk is full or damaged. If the leader kept the confirmed offsets, it would add the damaged follower to the
-   * in-sync replicas again, and every produce request would wait for this follower. A healthy follower confirms its
+   * in-sync replicas again. Every produce request would then wait for this follower. A healthy follower confirms its
    * offsets again, in reply to the next push.
    */
   onRemovedFromInSync(): void {
@@ -82,8 +85,8 @@ export class FollowerProgress {
   }
 
   /**
-   * Returns true if the leader must ignore the attach message, because the follower has already started a newer
-   * session, or because the message contains another placement or broker epoch than the metadata.
+   * Returns true if the leader must ignore the attach message. Either the follower has already started a newer session,
+   * or the placement or broker epoch in the message differs from the metadata.
    */
   isStale(message: SessionId): boolean {
     return !this.#isFrom(message) || (this.session !== undefined && message.session <= this.session.session);
@@ -91,7 +94,7 @@ export class FollowerProgress {
 
   attach({ brokerEpoch, placedAt, session, logEndOffset, creditBytes }: AttachMessage): void {
     this.#attachesSinceProgress += 1;
-    // If the log end offset of the follower is lower than its confirmed offset, the log has failed and was opened again
+    // The follower's log can end below its confirmed offset. This means that the log has failed and was reopened
     // without a new registration.
     if (logEndOffset < (this.confirmed?.written ?? 0)) this.confirmed = undefined;
     this.session = {
@@ -115,7 +118,7 @@ export class FollowerProgress {
 
   /**
    * Stores the offsets that the follower has confirmed. A progress message contains absolute offsets and the total
-   * credit of the session, so a message that arrives late does not change the state.
+   * credit of the session. A late message therefore does not change the state.
    */
   confirm({ written, durable, logStartOffset, highWatermark, creditBytes }: ProgressMessage): void {
     const { session, confirmed } = this;
@@ -140,7 +143,7 @@ export class FollowerProgress {
 
   /**
    * While producers write, a follower always lacks the newest records. The lag timer therefore stops when the follower
-   * has all records that the leader had at the start of the timer.
+   * has all records that the leader had when the timer started.
    */
   updateLag(position: Offset | undefined, logEndOffset: Offset): void {
     if (this.#lagOffset !== undefined && (position ?? -1) >= this.#lagOffset) {
@@ -151,7 +154,7 @@ export class FollowerProgress {
       this.#lagOffset = logEndOffset;
       this.lagTimer.start();
     }
-    // A follower that attaches repeatedly can send messages to the leader, but possibly receives none. The leader
+    // If a follower attaches repeatedly, its messages reach the leader, but the replies are probably lost. The leader
     // therefore treats this follower as unreachable.
     if (this.session !== undefined && this.#attachesSinceProgress <= 1) this.unreachableTimer.stop();
     else if (!this.unreachableTimer.isRunning) this.unreachableTimer.start();

@@ -34,7 +34,7 @@ export function becomeFollower(core: PartitionCore, { leaderEpoch }: PartitionMe
   };
   core.changeRole(role);
   core.emit({ type: 'became-follower', leaderEpoch, leader });
-  // If a truncation that an earlier leader requested is still running, the follower cannot attach yet.
+  // The follower cannot attach while it is still truncating its log for an earlier leader.
   if (core.log.isTruncating) role.phase = 'truncating';
   else attach(core, role);
 }
@@ -91,8 +91,8 @@ export function updateFollower(core: PartitionCore, role: FollowerRole): void {
   if (toWrite !== undefined) core.emit({ type: 'write-log-start', logStartOffset: toWrite });
   const agreed = offset(Math.min(role.leaderLogStart, logStart.written));
   if (logStart.commit(agreed)) core.emit({ type: 'delete-below', logStartOffset: agreed });
-  // The leader may have ended the replication session without an error message to this follower.
-  // A follower that is not in sync therefore attaches again after a timeout.
+  // The leader may have ended the replication session without telling this follower. A follower that is not in sync
+  // therefore attaches again after a timeout.
   if (core.metadata?.inSync.includes(core.brokerId) === true) role.attachTimer.stop();
   else if (!role.attachTimer.isRunning) role.attachTimer.start();
   reportProgress(core, role);
@@ -108,9 +108,9 @@ export function followerTickDueMs(core: PartitionCore, role: FollowerRole): numb
 }
 
 /**
- * Returns the time after which the follower attaches again. If the leader has accepted the session, this time is long,
- * because a new session would make the leader send the same batches twice. Otherwise, the time doubles with each
- * attempt, because the leader may need more time for its answer.
+ * Returns the timeout after which the follower attaches again. Until the leader accepts the session, the timeout
+ * doubles with each attempt, because the leader may be slow. In an accepted session, the timeout is long, because a new
+ * session would make the leader send the same batches twice.
  */
 function retryMs({ limits }: PartitionCore, { phase, unansweredAttaches }: FollowerRole): number {
   if (phase !== 'attaching') return limits.replicaLagMsMax;
@@ -205,8 +205,8 @@ function truncateToLeader(core: PartitionCore, role: FollowerRole, { epoch, end 
 }
 
 /**
- * The follower needs an empty log when the leader's log starts after the end of this log, or when an unclean election
- * discarded the records of this log.
+ * The follower must clear its log in two cases: the leader's log starts after the end of this log, or an unclean
+ * election has discarded this log's records.
  */
 function resetLog(core: PartitionCore, role: FollowerRole, logStartOffset: Offset, producers: ProducerTable): void {
   const { log } = core;
@@ -250,8 +250,8 @@ function discardFrom(core: PartitionCore, role: FollowerRole, end: Offset): void
 
 /**
  * Sends a progress message to the leader if necessary. This function runs last in a step, so that a single message
- * reports all changes of the step. A change that cannot advance the high watermark needs no message of its own, and is
- * part of the next progress message.
+ * reports all changes of the step. If a change cannot advance the high watermark, the follower reports it only with the
+ * next progress message.
  */
 function reportProgress(core: PartitionCore, role: FollowerRole): void {
   const { log, highWatermark, logStart, limits, metadata } = core;
@@ -262,9 +262,9 @@ function reportProgress(core: PartitionCore, role: FollowerRole): void {
     session: core.session,
     brokerEpoch: core.brokerEpoch,
     placedAt: core.placedAt,
-    // With `durability=replicated` the leader counts written offsets. This follower confirms written offsets only after
-    // it knows this setting and has stored the marker file, which shows that records may be acknowledged before they
-    // are flushed.
+    // With `durability=replicated`, the leader counts written offsets. The follower confirms written offsets only after
+    // it has learned this setting and stored the marker file. That file shows that records may be acknowledged before
+    // they are flushed.
     written: metadata?.durability === 'replicated' ? log.written : log.durable,
     durable: log.durable,
     highWatermark,
@@ -280,11 +280,10 @@ function reportProgress(core: PartitionCore, role: FollowerRole): void {
 function mustReport({ log, limits, metadata }: PartitionCore, last: ProgressMessage, now: ProgressMessage): boolean {
   const counted = metadata?.durability === 'replicated' ? 'written' : 'durable';
   if (now[counted] !== last[counted] || now.logStartOffset !== last.logStartOffset) return true;
-  // The follower reports new credit early, so that the leader does not have to pause while the receive window of the
-  // follower has free space.
+  // The follower reports new credit early. Otherwise, the leader would pause although the follower's receive window has
+  // free space.
   if (now.creditBytes - last.creditBytes >= limits.followerWindowBytes / 4) return true;
-  // If a write or a flush is in progress, the follower reports the current changes together with the result of this
-  // write or flush.
+  // If a write or a flush is in progress, the follower waits for its result, and then reports all changes together.
   if (log[counted] < log.logEndOffset) return false;
   return now.written !== last.written || now.durable !== last.durable || now.highWatermark !== last.highWatermark;
 }

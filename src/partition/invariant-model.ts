@@ -15,7 +15,7 @@ export class CommittedHistory {
   end: Offset = offset(0);
   /** For each committed batch, the epoch of the leader that committed it. */
   #epochs: LeaderEpoch[] = [];
-  /** Base offsets of committed batches, by producer id, producer epoch and first sequence number. */
+  /** Base offsets of committed batches, keyed by producer id, producer epoch and first sequence number. */
   readonly #sequences = new Map<string, Offset>();
   /** Leader epoch of the last unclean election that discarded records. */
   #uncleanEpoch: LeaderEpoch | undefined;
@@ -51,8 +51,8 @@ export class CommittedHistory {
   }
 
   /**
-   * Returns true if the batch was committed in the given leader epoch or earlier. If the batch was committed only in a
-   * later epoch, a replica that still follows the earlier leader may truncate its copy of the batch.
+   * Returns true if the batch was committed in the given leader epoch or earlier. A follower of that epoch's leader may
+   * truncate a batch that was committed only in a later epoch.
    */
   isCommittedUpTo(epoch: LeaderEpoch | undefined, batch: AssignedBatch): boolean {
     const at = countUpTo(this.batches, batch.baseOffset) - 1;
@@ -65,14 +65,10 @@ export class CommittedHistory {
     return this.batches[at];
   }
 
-  /**
-   * P12: handles the report of an unclean election, after which records from the given offset on may be lost or
-   * replaced.
-   */
+  /** P12: handles the report of an unclean election. Records at or above the given offset may be lost or replaced. */
   discardFrom(from: Offset, leaderEpoch: LeaderEpoch): void {
     this.#uncleanEpoch = leaderEpoch;
-    // The offset `from` may lie within a batch, because a log start offset may lie within a batch. The model keeps this
-    // batch.
+    // `from` can be a log start offset, so it may lie within a batch. The model keeps that batch.
     this.batches = this.batches.filter(({ baseOffset }) => baseOffset < from);
     this.#epochs.length = this.batches.length;
     this.acknowledged = this.acknowledged.filter(({ baseOffset }) => baseOffset < from);
@@ -81,7 +77,8 @@ export class CommittedHistory {
   }
 
   /**
-   * Returns whether a high watermark of the given epoch may include records that a later unclean election discarded.
+   * Returns true if an unclean election happened after the given epoch. A high watermark from the given epoch may
+   * include records that this election discarded.
    */
   isOutdated(highWatermarkEpoch: LeaderEpoch | undefined): boolean {
     return this.#uncleanEpoch !== undefined && (highWatermarkEpoch ?? -1) < this.#uncleanEpoch;
@@ -137,7 +134,7 @@ interface LogState {
 
 export class DurableLogModel {
   #state: LogState;
-  /** State of the log before the truncation in progress. After a crash, the log may have this state again. */
+  /** State of the log before the current truncation began. After a crash, the log may return to this state. */
   #untruncated: LogState | undefined;
 
   constructor({ logEndOffset, localLogStartOffset, generation }: PartitionView) {

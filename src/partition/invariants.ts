@@ -145,8 +145,8 @@ function checkChange(view: PartitionView, before: ReplicaState, after: ReplicaSt
   );
 }
 
-// Every step is compared with a model of the written, committed and acknowledged records. The model uses effects and
-// reports of the disks, not the state of the cores.
+// Every step is compared with a model of the written, committed and acknowledged records. The model is built from
+// effects and disk reports, not from the state of the cores.
 
 interface WatchedReplica {
   view: PartitionView;
@@ -167,7 +167,7 @@ interface WatchedReplica {
 export interface CommittedByController {
   readonly metadata: PartitionMetadata;
   readonly eligible: readonly BrokerId[];
-  /** Replicas that have failed or lost records, so that P6 does not apply to them. */
+  /** Replicas that have failed or lost records. P6 does not apply to them. */
   readonly replicasWithLoss: Pick<ReadonlySet<BrokerId>, 'has'>;
 }
 
@@ -246,7 +246,7 @@ export class PartitionClusterInvariants {
     if (rejected !== undefined) this.#rejected.add(rejected.batch.ownedBytes);
   }
 
-  /** P3: an offset and a leader epoch identify one batch on all replicas, also after restarts of the leader. */
+  /** P3: an offset and a leader epoch identify one batch on all replicas, even after restarts of the leader. */
   #checkAppended(view: PartitionView, batch: AssignedBatch): void {
     const key = `${batch.baseOffset}/${batch.leaderEpoch}`;
     const known = this.#written.get(key) ?? batch;
@@ -296,8 +296,8 @@ export class PartitionClusterInvariants {
   #checkCommitted(view: PartitionView, model: DurableLogModel): void {
     const { highWatermark, leaderEpoch } = view;
     const { history } = this;
-    // A clean election chooses only a replica with all committed records, so the high watermark that this leader knew
-    // before its election is valid.
+    // A clean election chooses only a replica with all committed records. The high watermark that this leader had
+    // before its election is therefore still valid.
     const isLeading = view.role === 'leader' && !view.isRecovering;
     if (history.isOutdated(isLeading ? leaderEpoch : view.highWatermarkEpoch)) return;
     const facts = (): Facts => ({ broker: view.brokerId, highWatermark, committed: history.end });
@@ -314,7 +314,10 @@ export class PartitionClusterInvariants {
     assert(isSameBatch(batch, last), 'P3: logs must be equal below the high watermark', facts);
   }
 
-  /** P6: every replica that a clean election can choose has all committed records, as durable as the topic requires. */
+  /**
+   * P6: every replica that a clean election can choose has all committed records, with the durability that the topic
+   * requires.
+   */
   #checkMembers(): void {
     if (this.#controller === undefined) return;
     const { metadata, eligible, replicasWithLoss } = this.#controller;
@@ -414,8 +417,8 @@ export class PartitionClusterInvariants {
 
   /**
    * I3: the producer table of a replica equals the result of a replay of its batches. Exception: a truncation can
-   * remove the batches that evicted a producer, so that only one of the two tables contains this producer. The other
-   * table must then reject the retries of the producer (I6).
+   * remove the batches that evicted a producer. In that case, only one of the two tables contains the producer, and the
+   * other table must reject its retries (I6).
    */
   #checkProducers(view: PartitionView, { state }: DurableLogModel): void {
     // The batches of an unreadable log cannot be replayed.
@@ -443,8 +446,8 @@ function placementKey({ brokerId, placedAt }: Pick<PartitionView, 'brokerId' | '
 }
 
 /**
- * If a replica has deleted or compacted the start of its log, its table can lack aborted transactions whose records no
- * longer exist.
+ * Deletion or compaction can remove the records of an aborted transaction. The replica's table may then lack this
+ * transaction.
  */
 function hasSameTransactions(
   { transactions, localLogStartOffset }: PartitionView,
@@ -459,8 +462,8 @@ function hasSameTransactions(
 }
 
 /**
- * Returns true if producers in both tables have equal entries, and if each table rejects the retries of the producers
- * that only the other table contains.
+ * Returns true if the tables agree. A producer that is in both tables must have equal entries. If a producer is in only
+ * one table, the other table must reject its retries.
  */
 function isSameTable(live: ProducerTable, replayed: ProducerTable): boolean {
   if (live.evictedIdMax === undefined)

@@ -51,8 +51,8 @@ export function becomeLeader(core: PartitionCore, metadata: PartitionMetadata): 
     delayedDeletes: new DelayedRequests(limits.deletesWaitingMax),
   };
   core.changeRole(role);
-  // If this replica has led the partition before, its verifications of transactions are no longer valid, because other
-  // leaders may have written markers in the meantime.
+  // Transaction verifications from an earlier leadership of this replica are no longer valid. Other leaders may have
+  // written markers in the meantime.
   core.verifications.restart();
   trackReplicas(core, role, metadata);
   core.emit({ type: 'became-leader', leaderEpoch, logEndOffset: log.logEndOffset });
@@ -60,9 +60,9 @@ export function becomeLeader(core: PartitionCore, metadata: PartitionMetadata): 
 }
 
 /**
- * Returns true if another replica may have the records that this log has lost. If this log lost at most the end of an
- * interrupted write, the function ignores the replicas that a clean election cannot choose. Otherwise, an interrupted
- * write could leave the partition without a leader forever.
+ * Returns true if another replica may have the records that this log has lost. If the only possible loss is the end of
+ * an interrupted write, only electable replicas count. Without this exception, an interrupted write could leave the
+ * partition without a leader forever.
  */
 function mayOtherReplicasHold(
   { brokerId }: PartitionCore,
@@ -129,8 +129,8 @@ export function leaderTickDueMs(core: PartitionCore, role: LeaderRole): number {
     dueMs = Math.min(dueMs, replyTimer.dueMs(nowMs, limits.progressTimeoutMs));
     // The leader sets no deadline for a follower that is already out of sync.
     if (!inSync.isMember(replica.brokerId)) continue;
-    // An expired timer needs no further tick: the leader already waits for the controller's response to a proposal for
-    // the in-sync replicas.
+    // An expired timer needs no further tick: the leader has already proposed new in-sync replicas and is waiting for
+    // the controller.
     if (!lagTimer.hasExpired(nowMs, limits.replicaLagMsMax))
       dueMs = Math.min(dueMs, lagTimer.dueMs(nowMs, limits.replicaLagMsMax));
     if (!unreachableTimer.hasExpired(nowMs, limits.unreachableMsMax))
@@ -167,8 +167,8 @@ function updateFollowerState(
 }
 
 /**
- * A follower may have a higher log start offset than this leader, because an earlier leader proposed it. This leader
- * then proposes the same offset, because the stored log start offset of a follower never decreases.
+ * A follower may have a higher log start offset than this leader, because an earlier leader proposed that offset. The
+ * stored log start offset of a follower never decreases, so this leader proposes the same offset.
  */
 function proposeLogStart(core: PartitionCore, role: LeaderRole): void {
   for (const { confirmed } of role.isEstablished ? role.followers.values() : [])
@@ -185,8 +185,8 @@ function commitLogStart(core: PartitionCore, role: LeaderRole): void {
 }
 
 /**
- * Advances the high watermark to the lowest confirmed offset of the maximal in-sync replicas (P5), if enough replicas
- * are in sync for `min.insync.replicas` (P7). The high watermark does not advance before all in-sync replicas have
+ * Advances the high watermark to the lowest confirmed offset in the maximal in-sync set (P5), if at least
+ * `min.insync.replicas` replicas are in sync (P7). The high watermark does not advance until all in-sync replicas have
  * every record of earlier leaders (P2).
  */
 function advanceHighWatermark(core: PartitionCore, role: LeaderRole): void {
@@ -199,8 +199,8 @@ function advanceHighWatermark(core: PartitionCore, role: LeaderRole): void {
   // watermark.
   if (committed >= core.highWatermark) core.advanceHighWatermark(committed, role.leaderEpoch);
   if (role.isEstablished) return;
-  // The new leader does not wait until the followers report their log start offsets, because every in-sync replica has
-  // already stored the committed log start offset.
+  // The new leader does not wait for the log start offsets of the followers. Every in-sync replica has already stored
+  // the committed log start offset.
   role.isEstablished = true;
   assert(
     core.highWatermark >= role.epochStartOffset,
@@ -210,8 +210,8 @@ function advanceHighWatermark(core: PartitionCore, role: LeaderRole): void {
 }
 
 /**
- * Returns the lowest offset that the maximal in-sync replicas have confirmed. Returns undefined while too few replicas
- * are in sync for `min.insync.replicas` (P7), or while an in-sync replica has confirmed no offset.
+ * Returns the lowest confirmed offset in the maximal in-sync set. Returns undefined while fewer than
+ * `min.insync.replicas` replicas are in sync (P7), or while an in-sync replica has confirmed no offset.
  */
 function lowestInSyncOffset(
   core: PartitionCore,
@@ -245,11 +245,11 @@ function completeRequests(core: PartitionCore, role: LeaderRole): void {
   });
 }
 
-// The leader pushes each batch within the credit of each follower, while its own write is in progress. For each
-// follower, the driver reads the batches for one push, sends them, and continues without waiting for the reply.
+// The leader pushes batches while its own write is still in progress, up to each follower's credit. For each follower,
+// the driver reads the batches for one push, sends them, and continues without waiting for the reply.
 
 /**
- * P10, P20: the leader ignores messages of another epoch, of another placement, and of brokers without a replica.
+ * P10, P20: the leader ignores messages from another epoch, from another placement, and from brokers without a replica.
  */
 export function onAttach(core: PartitionCore, role: LeaderRole, from: BrokerId, message: AttachMessage): void {
   const progress = role.followers.get(from);
@@ -289,8 +289,8 @@ export function onProgress(core: PartitionCore, role: LeaderRole, from: BrokerId
         ? { field: 'written', value: written, why: `P10: the log of the leader ends at ${logEndOffset}` }
         : { field: 'durable', value: durable, why: `P10: the follower has written up to ${written}` };
     core.emit({ type: 'message-rejected', from, message: 'progress', ...problem });
-    // The leader does not report the end of the session to the follower, so the follower attaches again only after it
-    // has left the in-sync replicas.
+    // The leader does not tell the follower that the session has ended. The follower attaches again only after it has
+    // left the in-sync replicas.
     progress.endSession();
     return;
   }
@@ -346,7 +346,7 @@ function pushTo(core: PartitionCore, role: LeaderRole, progress: FollowerProgres
 
 /**
  * Sends the high watermark and the log start offset again if the follower has not confirmed them, because a message may
- * be lost.
+ * have been lost.
  */
 function resendPositions(core: PartitionCore, role: LeaderRole, progress: FollowerProgress): void {
   const { session } = progress;
@@ -394,8 +394,8 @@ function leaderPositions({ highWatermark, logStart }: PartitionCore): LeaderPosi
 
 /**
  * Returns true if the leader must send its high watermark and its log start offset now. If the log contains uncommitted
- * records, the leader does not send the high watermark yet, because it soon sends a newer value. If the commit takes
- * long, the leader sends the high watermark when the reply timer expires (P19).
+ * records, the leader does not send the high watermark yet, because a newer value will follow soon. If the commit is
+ * slow, the leader sends the high watermark when the reply timer expires (P19).
  */
 function arePositionsDue(
   { highWatermark, logStart, log }: PartitionCore,
@@ -406,8 +406,8 @@ function arePositionsDue(
   return lastSent.highWatermark !== highWatermark && (needsReset || highWatermark >= log.logEndOffset);
 }
 
-// A replica leaves the in-sync replicas after it has lacked records for too long or is unreachable. A replica joins the
-// in-sync replicas when it has all records that may be acknowledged (P8).
+// A replica leaves the in-sync replicas when it has lagged for too long, or when it is unreachable. A replica joins the
+// in-sync replicas when it has all records that may have been acknowledged (P8).
 
 function updateInSync(core: PartitionCore, role: LeaderRole): void {
   const { metadata } = core;
@@ -416,9 +416,9 @@ function updateInSync(core: PartitionCore, role: LeaderRole): void {
   const { committed } = role.inSync;
   const wanted = metadata.replicas.filter(({ brokerId }) => shouldBeInSync(core, role, brokerId));
   const isSame = wanted.length === committed.length && wanted.every(({ brokerId }) => committed.includes(brokerId));
-  // If the controller did not answer an earlier proposal for the in-sync replicas, the controller may have accepted it.
-  // The high watermark then also depends on the proposed replicas, until the partition epoch changes. The leader
-  // therefore sends another proposal, which changes the partition epoch.
+  // The controller may have accepted an earlier proposal although no answer arrived. The proposed replicas therefore
+  // count for the high watermark until the partition epoch changes. To change that epoch, the leader sends another
+  // proposal.
   if (isSame && !role.inSync.hasUncertainMembers) return;
   const members = wanted.map(({ brokerId }) => brokerId);
   proposeInSync(core, role, metadata, members);
@@ -460,8 +460,9 @@ function isOutOfSync({ nowMs, limits }: PartitionCore, { lagTimer, unreachableTi
 
 /**
  * Returns true if the follower can join the in-sync replicas. P8: a new in-sync replica has all records up to the high
- * watermark and up to the start of the leader epoch, because a new leader can have an old high watermark. P11, P20: the
- * new in-sync replica has confirmed these records in its current placement and registration.
+ * watermark and up to the start of the leader epoch. The second condition is needed because a new leader can have an
+ * old high watermark. P11, P20: the new in-sync replica has confirmed these records in its current placement and
+ * registration.
  */
 function canJoinInSync(core: PartitionCore, role: LeaderRole, progress: FollowerProgress): boolean {
   const { metadata, highWatermark, logStart } = core;
@@ -470,16 +471,16 @@ function canJoinInSync(core: PartitionCore, role: LeaderRole, progress: Follower
   const position = progress.offsetFor(metadata.durability);
   if (confirmed === undefined || position === undefined || !replica.isActive) return false;
   if (position < highWatermark || position < role.epochStartOffset) return false;
-  // On a new leader, `logStart.committed` may be lower than the log start offset that an earlier leader committed, so
-  // the function also checks `logStartAtElection`.
+  // An earlier leader may have committed a log start offset above the `logStart.committed` of a new leader. The
+  // function therefore also checks `logStartAtElection`.
   return confirmed.logStartOffset >= logStart.committed && confirmed.logStartOffset >= role.logStartAtElection;
 }
 
 // Recovery after an unclean election (P12).
 //
-// The leader serves no request until the metadata contains the end of the recovery. The leader reports possible loss of
-// the records from `firstUncertainOffset` to the highest log end offset of the other replicas. The leader copies no
-// records from other replicas: its own log is valid after the unclean election.
+// The leader serves no request until the metadata shows that the recovery has ended. The leader reports a range of
+// offsets as possibly lost: from `firstUncertainOffset` to the highest log end offset of the other replicas. The leader
+// copies no records from other replicas: its own log is authoritative after the unclean election.
 
 function beginRecovery({ log, possibleLoss }: PartitionCore): LeaderRecovery {
   const timer = new TickTimer();
@@ -507,8 +508,8 @@ function recover(core: PartitionCore, role: LeaderRole, recovery: LeaderRecovery
 
 /**
  * Returns the first offset at which committed records may be lost. If this replica missed an earlier unclean election,
- * its whole log may differ from the log of the leader that was elected at that time. The function then returns the
- * start of the log.
+ * its whole log may differ from the log of that election's winner. In that case, the function returns the start of the
+ * log.
  */
 function firstUncertainOffset(core: PartitionCore, { previousUncleanEpoch }: PartitionMetadata): Offset {
   const isOutdated = previousUncleanEpoch !== undefined && previousUncleanEpoch > (core.highWatermarkEpoch ?? -1);

@@ -1,7 +1,7 @@
 /**
  * The state of the local log that the core needs, and the comparison of the local log with the log of another replica.
- * Each truncation starts a new generation of the log. The core ignores reports of earlier generations, because an
- * offset can belong to another record after the truncation. No batch is appended during a truncation.
+ * Each truncation starts a new generation of the log. The core ignores reports of earlier generations, because the same
+ * offset can hold a different record after the truncation. No batch is appended during a truncation.
  */
 import { assert } from '../base/assert.ts';
 import { EpochHistory, type EpochEnd } from '../base/epoch-history.ts';
@@ -15,7 +15,7 @@ export class ReplicaLog {
   readonly epochs: EpochHistory;
   readonly bytes: CumulativeBytes;
   #generation: number;
-  /** Generation that the last reset of the log started. */
+  /** The generation that began with the last reset of the log. */
   #resetGeneration: number;
   #localLogStartOffset: Offset;
   #logEndOffset: Offset;
@@ -143,8 +143,8 @@ export class ReplicaLog {
   }
 }
 
-// Counts the bytes that were appended below an offset since the replica was opened. The number of bytes is exact for
-// recent offsets. For older offsets, the number can be lower than the exact value, but never higher.
+// Counts the bytes below a given offset, but only those that were appended after the replica was opened. The number is
+// exact for recent offsets. For older offsets, the number can be lower than the exact value, but never higher.
 
 interface Mark {
   readonly offset: Offset;
@@ -154,7 +154,10 @@ interface Mark {
 const marksMax = 512;
 
 class CumulativeBytes {
-  /** Each mark has the number of bytes below its offset. The core needs no numbers for offsets below the first mark. */
+  /**
+   * Each mark stores the number of bytes below its offset. The core needs no byte counts for offsets below the first
+   * mark.
+   */
   #marks: Mark[];
 
   constructor(logEndOffset: Offset) {

@@ -1,5 +1,5 @@
 /**
- * Messages between replicas, and the frames and requests that carry them between brokers. Replicas ignore messages of
+ * Messages between replicas, and the frames and requests that carry them between brokers. Replicas ignore messages from
  * other sessions, so a lost, repeated or late message causes only a delay. Progress messages contain absolute offsets,
  * so a repeated progress message changes nothing.
  */
@@ -11,7 +11,7 @@ import type { ProducerTable } from './producer-state.ts';
 export interface ReplicationSession {
   readonly leaderEpoch: LeaderEpoch;
   readonly brokerEpoch: BrokerEpoch;
-  /** Metadata revision that assigned the replica of the follower to its broker. */
+  /** Metadata revision at which the follower's replica was assigned to its broker. */
   readonly placedAt: LogIndex;
   /** Session ids are unique within one placement and registration. */
   readonly session: number;
@@ -30,8 +30,8 @@ export interface AttachMessage extends ReplicationSession {
 }
 
 /**
- * Leader to follower: the logs diverge. `epoch` is the leader's latest epoch that is not above the last epoch in the
- * log of the follower, and `end` is the end offset of this epoch (KIP-279).
+ * Leader to follower: the logs diverge. `epoch` is the leader's latest epoch that is less than or equal to the
+ * follower's last epoch. `end` is the end offset of `epoch` (KIP-279).
  */
 export interface DivergedMessage extends ReplicationSession {
   readonly type: 'diverged';
@@ -51,7 +51,7 @@ export interface ResetMessage extends ReplicationSession {
 
 export interface LeaderPositions {
   readonly highWatermark: Offset;
-  /** Log start offset that the in-sync replicas must store before it is committed. */
+  /** The proposed log start offset. It is committed only after the in-sync replicas have stored it. */
   readonly proposedLogStart: Offset;
   readonly logStartOffset: Offset;
 }
@@ -72,7 +72,7 @@ export interface ProgressMessage extends ReplicationSession {
   readonly type: 'progress';
   readonly written: Offset;
   readonly durable: Offset;
-  /** High watermark that the follower knows, and log start offset that it has stored durably. */
+  /** The follower's current high watermark, and its durably stored log start offset. */
   readonly highWatermark: Offset;
   readonly logStartOffset: Offset;
   /** Number of bytes that the leader may send in the whole session. This number never decreases. */
@@ -82,7 +82,7 @@ export interface ProgressMessage extends ReplicationSession {
 export type LeaderMessage = DivergedMessage | ResetMessage | PushMessage;
 export type PartitionMessage = LeaderMessage | AttachMessage | ProgressMessage;
 
-// The first frame of a stream between two brokers, and the validation of this frame. The receiver rejects messages of
+// The first frame of a stream between two brokers, and the validation of this frame. The receiver rejects messages from
 // an old registration, because a broker may have lost records before it registered again.
 
 /**
@@ -142,8 +142,8 @@ export function findReplicaHelloProblem(
   return named > newest ? { type: 'future-broker-epoch', from, newest, named } : undefined;
 }
 
-// The first frame that contains a message for a partition assigns a number to the topic id and the partition index.
-// Later frames of the stream contain only this number.
+// In each stream, the first frame for a partition (topic id and index) assigns a number to that partition. Later frames
+// contain only this number.
 
 /**
  * Each stream assigns the numbers from 0 to `partitionNumbersMax` - 1 to its partitions. After the last number, the
@@ -172,9 +172,9 @@ export type ReplicaFrame =
   | { readonly type: 'hello'; readonly hello: ReplicaHello }
   | {
       readonly type: 'messages';
-      /** The sender needs an acknowledgement, to detect a broken connection. */
+      /** The sender needs an acknowledgement so that it can detect a broken connection. */
       readonly requestsAck: boolean;
-      /** True in the last frame of a stream that the sender closes because it is idle. */
+      /** True in the last frame before the sender closes an idle stream. */
       readonly isFinal: boolean;
       /**
        * True if the sender has noticed that a connection between the two brokers was lost. The receiver handles this
@@ -200,13 +200,13 @@ export interface ReadBatchesRequest {
 
 export interface ReadBatchesResponse {
   /**
-   * The first batch contains the requested offset, or is the next batch after this offset. The bytes are empty when the
-   * log ends at or before the requested offset.
+   * The bytes begin with the batch that contains the requested offset. If no batch contains it, they begin with the
+   * next batch. The bytes are empty when the log ends at or before the requested offset.
    */
   readonly ownedBatches: Uint8Array;
   /**
-   * Leader epoch of this replica; undefined if this replica does not lead, or does not know yet that all records of
-   * earlier leaders are committed.
+   * Leader epoch of this replica. It is set only if the replica leads and knows that all records of earlier leaders are
+   * committed.
    */
   readonly leaderEpoch: LeaderEpoch | undefined;
 }

@@ -21,13 +21,14 @@ export interface ReplicaMetadata {
 }
 
 export interface PartitionMetadata {
-  /** Index of the last entry of the metadata log that this metadata includes. */
+  /** Index of the last metadata log entry that these values reflect. */
   readonly revision: LogIndex;
   readonly replicas: readonly ReplicaMetadata[];
   /** The in-sync replicas include the leader. */
   readonly inSync: readonly BrokerId[];
   /**
-   * Replicas that a clean election may choose: in-sync and eligible leader replicas that have not reported a failure.
+   * Replicas that a clean election may choose: the in-sync replicas and the eligible leader replicas, except those that
+   * have reported a failure.
    */
   readonly electable: readonly BrokerId[];
   readonly leader: BrokerId | undefined;
@@ -35,7 +36,7 @@ export interface PartitionMetadata {
   readonly leaderEpoch: LeaderEpoch;
   /** The partition epoch increases with every change of the partition's metadata. */
   readonly partitionEpoch: PartitionEpoch;
-  /** `recovering`: the leader was elected uncleanly and has not finished its recovery. */
+  /** `recovering` means that the leader was elected uncleanly and has not finished its recovery. */
   readonly recovery: 'recovered' | 'recovering';
   /**
    * Leader epoch that began with the last unclean election. Replicas may have to truncate records that were committed
@@ -43,13 +44,13 @@ export interface PartitionMetadata {
    */
   readonly uncleanEpoch: LeaderEpoch | undefined;
   /**
-   * Leader epoch that began with the second-to-last unclean election. A replica whose high watermark is older than this
-   * epoch has missed that election, so its whole log can differ from the log of the leader.
+   * Leader epoch that began with the second-to-last unclean election. If the high watermark of a replica is older than
+   * this epoch, the replica has missed that election. Its whole log can then differ from the leader's log.
    */
   readonly previousUncleanEpoch: LeaderEpoch | undefined;
   /**
-   * Value of `min.insync.replicas`, but at most the number of replicas. Replicas that a running reassignment adds do
-   * not count.
+   * Value of `min.insync.replicas`, but at most the number of replicas. Replicas that a running reassignment is adding
+   * do not count.
    */
   readonly inSyncMin: number;
   /** Selects whether the high watermark counts flushed offsets or written offsets. */
@@ -71,8 +72,8 @@ export function isOnlyReplica({ replicas }: PartitionMetadata, broker: BrokerId)
 }
 
 /**
- * Returns true if enough replicas are in sync for `min.insync.replicas` (P7). Replicas that the leader has only
- * proposed as in-sync replicas do not count, because the controller may reject the proposal.
+ * Returns true if at least `min.insync.replicas` replicas are in sync (P7). A replica that the leader has only proposed
+ * does not count, because the controller may reject the proposal.
  */
 export function isEnoughInSync(metadata: PartitionMetadata): boolean {
   return metadata.inSync.length >= inSyncNeeded(metadata);

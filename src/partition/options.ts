@@ -8,7 +8,7 @@ import type { ProducerTable } from './producer-state.ts';
 export interface PartitionLimits {
   /** Maximum size of a push. A push with a single batch may be larger. */
   readonly pushBytesMax: number;
-  /** Bytes that the leader may send before the follower has written them. */
+  /** Maximum number of bytes that the leader has sent but the follower has not written yet. */
   readonly followerWindowBytes: number;
   /**
    * If the follower does not reply within this time, the leader sends its high watermark and its log start offset
@@ -24,7 +24,7 @@ export interface PartitionLimits {
   readonly unreachableMsMax: number;
   readonly inSyncRetryMs: number;
   /**
-   * After an unclean election, the new leader waits at most this time for the log end offsets of the other replicas.
+   * After an unclean election, the new leader waits at most this long for the log end offsets of the other replicas.
    */
   readonly recoveryWaitMs: number;
   /**
@@ -36,14 +36,17 @@ export interface PartitionLimits {
   readonly deletesWaitingMax: number;
   /** The leader rejects produce requests while more than this number of bytes is waiting to be written to the log. */
   readonly unwrittenBytesMax: number;
-  /** When the producer table has this number of producers, a new producer evicts a producer that has been idle long. */
+  /**
+   * When the producer table has this number of producers, a new producer evicts a producer that has been idle for a
+   * long time.
+   */
   readonly producersMax: number;
   /**
-   * Maximum number of aborted transactions that a replica stores in memory, with 32 bytes for each transaction. The
-   * replica finds earlier aborted transactions in the log.
+   * Maximum number of aborted transactions that a replica stores in memory. Each takes 32 bytes. The replica finds
+   * earlier aborted transactions in the log.
    */
   readonly abortedTransactionsMax: number;
-  /** The producer table keeps this number of latest batches for each producer, to detect retries. */
+  /** Number of recent batches that the producer table keeps for each producer, to detect retries. */
   readonly producerWindow: number;
 }
 
@@ -59,8 +62,8 @@ export const defaultPartitionLimits: PartitionLimits = {
   inSyncRetryMs: 500,
   recoveryWaitMs: 5000,
   producesWaitingMax: 8192,
-  // This limit equals the default of `limits.calls_open`. Each waiting fetch keeps a call open, so a node with default
-  // settings refuses further calls before a partition exceeds this limit.
+  // This limit equals the default of `limits.calls_open`. Each waiting fetch keeps a call open. With default settings,
+  // the node therefore refuses new calls before a partition can exceed this limit.
   fetchesWaitingMax: 16_384,
   deletesWaitingMax: 64,
   unwrittenBytesMax: 32 * mebibyte,
@@ -83,7 +86,9 @@ export interface OpenedLog {
   readonly highWatermark: Offset;
   /** True if the log lost records that may have been acknowledged. */
   readonly mayHaveLostRecords: boolean;
-  /** True if the log ended with an incomplete write. The records of this write were very probably not acknowledged. */
+  /**
+   * True if the log ended with an incomplete write. The records of this write were almost certainly not acknowledged.
+   */
   readonly hadTornEnd: boolean;
   readonly isDamaged: boolean;
 }
@@ -94,7 +99,7 @@ export interface OpenedLog {
  */
 export interface PossibleLoss {
   readonly upTo: Offset;
-  /** True if the log lost at most an interrupted write. */
+  /** True if the only possible loss is an interrupted write. */
   readonly isUnlikely: boolean;
   /** True if the replica has left the in-sync replicas since the loss. */
   readonly leftInSync: boolean;
@@ -102,8 +107,8 @@ export interface PossibleLoss {
 
 export interface ReopenedLog {
   /**
-   * Leader epoch in which this replica must not lead again, because other replicas may have records that this log lost
-   * in the failed writes.
+   * Leader epoch in which this replica must not lead again. This log may have lost records when its writes failed, and
+   * other replicas may still have them.
    */
   readonly lastLedEpoch: LeaderEpoch | undefined;
   /**
@@ -111,7 +116,7 @@ export interface ReopenedLog {
    * ignore sessions with the same or a lower id.
    */
   readonly session: number;
-  /** A possible loss remains after the log is opened again, until another leader has restored the replica. */
+  /** Reopening the log does not clear a possible loss. It remains until another leader has restored the replica. */
   readonly possibleLoss: PossibleLoss | undefined;
 }
 

@@ -78,8 +78,8 @@ function handle(core: PartitionCore, event: PartitionEvent): void {
     case 'log-moved':
       return log.onAdvanced(event);
     case 'log-truncated':
-      // After a log failure, the driver opens the log again and creates a new core, so this core ignores the end of the
-      // truncation.
+      // After a log failure, the driver opens the log again and creates a new core. This core therefore ignores the end
+      // of the truncation.
       return failure === 'log-failed' ? undefined : onTruncated(core, event);
     case 'log-start-written':
       return core.logStart.onWritten(event.logStartOffset);
@@ -109,7 +109,7 @@ function onTruncated(core: PartitionCore, { generation, producers }: EventOf<'lo
   const { role, log } = core;
   log.onTruncated(generation);
   core.replaceProducers(producers);
-  // The replica may have waited for the truncation before it could start its new role.
+  // The truncation may have delayed the start of the replica's new role.
   if (role.name !== 'follower') updateRole(core);
   // After the truncation, the follower compares its log with the leader's log again, because the logs may also differ
   // in an earlier epoch.
@@ -134,8 +134,8 @@ function onRepaired(core: PartitionCore, { epochs, producers }: EventOf<'repaire
 }
 
 /**
- * P9: truncates the log at the first batch that the leader does not have, because this batch was not committed. A
- * damaged replica cannot compare its log with the leader's log as a follower does.
+ * P9: truncates the log at the first batch that the leader does not have, because this batch was not committed. Unlike
+ * a healthy follower, a damaged replica cannot use the normal comparison with the leader's log.
  */
 function truncateDamage(core: PartitionCore, { from, leaderEpoch }: EventOf<'damage-diverged'>): void {
   const { log, metadata } = core;
@@ -192,7 +192,7 @@ function onMetadata(core: PartitionCore, metadata: PartitionMetadata): void {
 function updateRole(core: PartitionCore): void {
   const { metadata } = core;
   const isHere = metadata !== undefined && findReplica(metadata, core.brokerId)?.placedAt === core.placedAt;
-  // The failure ends with a new election, which decides again whether this replica may lead.
+  // A new election ends the failure, and decides again whether this replica may lead.
   if (core.failure === 'lost-records' && metadata !== undefined && metadata.leaderEpoch > (core.fencedEpoch ?? -1))
     core.failure = undefined;
   if (core.failure === 'damaged' && metadata !== undefined && isOnlyReplica(metadata, core.brokerId))
@@ -200,7 +200,7 @@ function updateRole(core: PartitionCore): void {
   if (isHere && core.failure === 'damaged') core.reportFailure(metadata);
   if (!isHere || metadata.leader === undefined || core.failure !== undefined) return becomeIdle(core);
   if (metadata.leader !== core.brokerId) return becomeFollower(core, metadata, metadata.leader);
-  // The replica waits for a truncation in progress and then selects its role again.
+  // If a truncation is in progress, the replica waits until it ends and then selects its role again.
   if (core.log.isTruncating || metadata.leaderEpoch <= (core.fencedEpoch ?? -1)) return becomeIdle(core);
   becomeLeader(core, metadata);
 }

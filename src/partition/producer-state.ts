@@ -4,11 +4,11 @@
  * The producer table depends only on the batches of the log and their order. The producer table includes uncommitted
  * batches, and is rebuilt when the log is truncated.
  *
- * A full table evicts the producer that has been idle longest. An evicted producer may still retry, and the log must
- * not contain a batch twice. The table therefore keeps the greatest id and the greatest epoch of all evicted producers,
- * and accepts the first batch of an unknown producer only if its id or its epoch is greater (I6). Some Kafka clients
- * keep the id of an evicted producer, and continue in its next epoch. A producer with an open transaction is never
- * evicted.
+ * A full table evicts the producer that has been idle for the longest time. An evicted producer may still retry, and
+ * the log must not contain a batch twice. The table therefore keeps the greatest id and the greatest epoch of all
+ * evicted producers. The first batch of an unknown producer must have a greater id or a greater epoch (I6). After an
+ * eviction, some Kafka clients keep their producer id and continue with the next epoch. A producer with an open
+ * transaction is never evicted.
  */
 import { assert } from '../base/assert.ts';
 import { producerId, type ProducerId } from '../base/ids.ts';
@@ -46,7 +46,7 @@ export interface ProducerTable {
   readonly evictedIdMax: ProducerId | undefined;
   /** Greatest epoch of all evicted producers; 0 if no producer was evicted yet. */
   readonly evictedEpochMax: number;
-  /** Undefined if the log has no transactions. */
+  /** This field is undefined if the log has no transactions. */
   readonly transactions?: TransactionTable | undefined;
 }
 
@@ -59,7 +59,7 @@ type SequenceCheck =
 
 interface SequenceOptions {
   readonly producersMax: number;
-  /** The table keeps this number of latest batches for each producer, to detect retries. */
+  /** Number of recent batches that the table keeps for each producer, to detect retries. */
   readonly producerWindow: number;
   readonly abortedTransactionsMax: number;
   /** Sequence numbers wrap to 0 at this value (I4). */
@@ -153,7 +153,7 @@ export class ProducerSequences {
     if (this.#producers.size > producersMax) this.#evictOldest();
   }
 
-  /** Evicts a producer that has been idle long. Returns false if every producer has an open transaction. */
+  /** Evicts a producer that has been idle for a long time. Returns false if every producer has an open transaction. */
   #evictOldest(): boolean {
     const oldest = this.#findOldest();
     if (oldest === undefined) return false;
@@ -165,9 +165,8 @@ export class ProducerSequences {
   }
 
   /**
-   * Returns the producer that has been idle longest among the producers in epoch 0. After its eviction, this producer
-   * can continue in epoch 1. The function returns a producer in a later epoch only if producers in later epochs fill
-   * half of the table.
+   * Returns the least recently active producer in epoch 0. After its eviction, it can continue in epoch 1. Producers in
+   * later epochs are chosen only if they fill half of the table.
    */
   #findOldest(): ProducerState | undefined {
     let oldest: ProducerState | undefined;

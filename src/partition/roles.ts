@@ -11,8 +11,8 @@ import type { ProgressMessage } from './messages.ts';
 import type { PartitionMetadata } from './metadata.ts';
 
 /**
- * An idle replica neither leads nor follows: the partition has no leader, this broker has no replica or no current
- * metadata, or the replica has failed.
+ * An idle replica neither leads nor follows. A replica is idle if it has failed, or if the partition has no leader. It
+ * is also idle if this broker has no current metadata or is not assigned to the partition.
  */
 interface IdleRole {
   readonly name: 'idle';
@@ -23,8 +23,8 @@ export interface FollowerRole {
   readonly leader: BrokerId;
   readonly leaderEpoch: LeaderEpoch;
   /**
-   * `attaching`: the follower waits until the leader accepts the session. `truncating`: the follower removes records
-   * that differ from the leader's log.
+   * In the phase `attaching`, the follower waits until the leader accepts the session. In the phase `truncating`, it
+   * removes records that differ from the leader's log.
    */
   phase: 'attaching' | 'truncating' | 'following';
   readonly attachTimer: TickTimer;
@@ -33,7 +33,7 @@ export interface FollowerRole {
   leaderHighWatermark: Offset;
   leaderLogStart: Offset;
   bytesAtSessionStart: number;
-  /** True if the leader expects a progress message even without a change of an offset. */
+  /** True if the leader expects a progress message even if no offset has changed. */
   isProgressDue: boolean;
   lastProgress: ProgressMessage | undefined;
 }
@@ -69,13 +69,12 @@ export type PartitionRole = IdleRole | FollowerRole | LeaderRole;
 export const idle: IdleRole = { name: 'idle' };
 
 /**
- * The in-sync replicas, as the leader knows them. `committed` contains the in-sync replicas of the metadata. `maximal`
- * also contains the replicas that the leader has proposed as in-sync replicas, because the controller may already have
- * accepted the proposal.
+ * The in-sync replicas, as the leader knows them. `committed` is the list in the metadata. `maximal` also contains the
+ * replicas that the leader has proposed to add, because the controller may already have accepted the proposal.
  *
  * A proposed replica therefore counts for the high watermark until the leader receives a new partition epoch. If the
- * controller rejects the proposal, the leader removes the proposed replicas from `maximal` immediately, unless the
- * outcome of an earlier proposal is unknown.
+ * controller rejects the proposal, the leader removes the proposed replicas from `maximal` immediately. Exception: they
+ * stay if the outcome of an earlier proposal is unknown.
  */
 export class InSyncReplicas {
   #committed: readonly BrokerId[];

@@ -1,10 +1,11 @@
 /**
- * The transactions of one partition: the open transactions, and the latest aborted transactions, whose records
- * consumers must skip. `broker/replication/aborted-search.ts` finds earlier aborted transactions in the log.
+ * The transactions of one partition: the open transactions, and the latest aborted transactions. Consumers must skip
+ * the records of aborted transactions. `broker/replication/aborted-search.ts` finds earlier aborted transactions in the
+ * log.
  *
- * Like the producer table, the transactions depend only on the batches of the log and their order (T2), so a leader, a
- * follower and a replay find the same last stable offset. The first transactional batch of a producer begins a
- * transaction, and the next marker of the producer ends it.
+ * Like the producer table, the transactions depend only on the batches of the log and their order (T2). A leader, a
+ * follower and a replay therefore find the same last stable offset. The first transactional batch of a producer begins
+ * a transaction, and the next marker of the producer ends it.
  */
 import { assert } from '../base/assert.ts';
 import { countLeading } from '../base/binary-search.ts';
@@ -34,7 +35,7 @@ export interface TransactionTable {
   readonly ended: readonly EndedTransaction[];
   /**
    * Aborted transactions, sorted by the offset of the marker. Each transaction has four numbers: the producer id, the
-   * first offset, the offset of the marker, and the lowest offset at which a transaction with a later marker can start.
+   * first offset, the offset of the marker, and a lower bound. No transaction that ends later starts below this bound.
    */
   readonly aborted: readonly number[];
 }
@@ -52,8 +53,8 @@ export class PartitionTransactions {
   readonly #open = new Map<ProducerId, OpenTransaction>();
   #ended: EndedTransaction[];
   /**
-   * Four numbers for each aborted transaction, as in `TransactionTable.aborted`. A list of numbers needs a third of the
-   * memory of a list of objects.
+   * Four numbers for each aborted transaction, as in `TransactionTable.aborted`. A list of objects would need three
+   * times as much memory.
    */
   #aborted: number[];
   readonly #abortedMax: number;
@@ -70,8 +71,9 @@ export class PartitionTransactions {
     for (const transaction of open) this.#open.set(transaction.producerId, transaction);
     this.#ended = [...ended];
     this.#aborted = [...aborted];
-    // A stored table does not contain `missingBelow`. If the table is at least half full, it may have removed
-    // transactions before it was stored. The markers of the removed transactions are below the first remaining marker.
+    // A stored table does not contain `missingBelow`. If the table is at least half full, some transactions may have
+    // been removed before the table was stored. The markers of the removed transactions are below the first remaining
+    // marker.
     if (this.abortedCount >= abortedMax / 2) this.#missingBelow = this.#abortedAt(0)[2];
   }
 
@@ -115,7 +117,7 @@ export class PartitionTransactions {
   }
 
   /**
-   * Returns the transaction table at the start of the log. All transactions below the start of the log have ended,
+   * Returns the transaction table as it was at the log start offset. All transactions below that offset have ended,
    * because the log never starts above the last stable offset.
    */
   snapshotBelowStart(): TransactionTable | undefined {
@@ -123,12 +125,12 @@ export class PartitionTransactions {
     return { ...noTransactions, coordinatorEpochs: [...this.#coordinatorEpochs] };
   }
 
-  /** Replays a batch with records of a transaction. */
+  /** Replays a transactional batch. */
   begin({ producerId, producerEpoch }: BatchProducer, baseOffset: Offset): void {
     const known = this.#open.get(producerId);
     if (known?.producerEpoch === producerEpoch) return;
-    // If a transaction of an earlier producer epoch is still open, an unclean election has removed its marker. The next
-    // marker then ends both transactions.
+    // If a transaction of an earlier producer epoch is still open, an unclean election has removed its marker. In that
+    // case, the next marker ends both the old and the new transaction.
     const firstOffset = known?.firstOffset ?? baseOffset;
     this.#open.set(producerId, { producerId, producerEpoch, firstOffset });
   }
@@ -153,8 +155,8 @@ export class PartitionTransactions {
   }
 
   /**
-   * Returns the highest epoch of all coordinators that have ended a transaction of this producer, or of another
-   * producer in the same partition of `__transactions`.
+   * Returns the highest coordinator epoch in the markers of a group of producers. The group consists of all producers
+   * that use the same partition of `__transactions` as this producer.
    */
   coordinatorEpochOf(producer: ProducerId): number {
     return this.#coordinatorEpochs[coordinatorPartitionOf(producer)] ?? 0;
@@ -241,8 +243,8 @@ export class PartitionTransactions {
 }
 
 /**
- * Converts the table to a list of numbers, which can be written to the disk: the epochs of the coordinators, the counts
- * of open, ended and aborted transactions, and these transactions.
+ * Converts the table to a list of numbers for the disk. The list starts with the coordinator epochs. Next come the
+ * counts of open, ended and aborted transactions, and then the transactions themselves.
  */
 export function numbersOf({ coordinatorEpochs, open, ended, aborted }: TransactionTable): readonly number[] {
   return [

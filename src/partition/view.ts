@@ -49,11 +49,10 @@ export class PartitionView {
     return this.#core.metadata;
   }
 
-  /** State that the next core needs after the log is opened again in the same registration of the broker. */
+  /** State for the next core. It is needed when the broker reopens the log without registering again. */
   get reopenState(): ReopenedLog {
     const { fencedEpoch, session, possibleLoss, role } = this.#core;
-    // The log may already have failed when the driver reads this state, although the core has not received `log-failed`
-    // yet.
+    // The driver may read this state after the log has failed, but before the core receives `log-failed`.
     return { lastLedEpoch: role.name === 'leader' ? role.leaderEpoch : fencedEpoch, session, possibleLoss };
   }
 
@@ -73,7 +72,7 @@ export class PartitionView {
     return this.#core.role.name === 'leader' && this.#core.role.recovery !== undefined;
   }
 
-  /** True if this replica follows and its log agrees with the log of the leader. */
+  /** True if this replica is a follower and its log matches the log of the leader. */
   get isFollowing(): boolean {
     return this.#core.role.name === 'follower' && this.#core.role.phase === 'following';
   }
@@ -107,7 +106,7 @@ export class PartitionView {
   }
 
   /**
-   * Returns the end offset of a leader epoch. A consumer that has read beyond this offset detects that the log was
+   * Returns the end offset of a leader epoch. If a consumer has read beyond this offset, it knows that the log was
    * truncated (KIP-320).
    */
   endOfEpoch(epoch: LeaderEpoch): EpochEnd | undefined {
@@ -172,8 +171,8 @@ export class PartitionView {
   }
 
   /**
-   * Committed and proposed in-sync replicas, which all count for the high watermark; empty if this replica is not the
-   * leader.
+   * Committed and proposed in-sync replicas. The high watermark depends on all of them. The list is empty if this
+   * replica is not the leader.
    */
   get maximalInSync(): readonly BrokerId[] {
     return this.#core.role.name === 'leader' ? this.#core.role.inSync.maximal : [];

@@ -1,23 +1,24 @@
 /**
- * Creation of a cluster: the listed voters agree on the first voter set of the cluster. A listed voter is a voter in
- * the configuration of the nodes.
+ * Creation of a cluster: the listed voters agree on the first voter set of the cluster. A voter is listed if the
+ * configuration of the nodes names it.
  *
- * The listed voter with the lowest id is the founder. If the directory of the founder is wiped, the same voter starts
- * again as founder, with a new directory id. The founder requests the directory ids of all other voters, in two rounds.
- * A voter replies `fresh` if it belongs to no cluster. If all voters reply `fresh` with the same directory ids in both
- * rounds, the founder stores the first voter set. The other voters adopt the first voter set from any voter that has
- * it. A voter that already has the first voter set sends this set in every reply.
+ * The listed voter with the lowest id is the founder. It remains the founder if its directory is wiped, but gets a new
+ * directory id. The founder requests the directory ids of all other voters, in two rounds. A voter replies `fresh` if
+ * it belongs to no cluster. If all voters reply `fresh` with the same directory ids in both rounds, the founder stores
+ * the first voter set. The other voters adopt the first voter set from any voter that has it. Such a voter sends the
+ * set in every reply.
  *
- * Invariants: B1 A directory has at most one first voter set in its life. B2 When a first voter set is created, no
- * directory in this set belongs to another first voter set or ever adopts another first voter set. Therefore, two
- * clusters with different first voter sets can never both have a majority. B3 A directory that is not in the first
- * voter set becomes a voter only after AddVoter has added it.
+ * Invariants: (B1) A directory has at most one first voter set in its lifetime. (B2) When a first voter set is created,
+ * none of its directories belongs to another first voter set. None of these directories adopts another set later.
+ * Therefore, two clusters with different first voter sets can never both have a majority. (B3) A directory that is not
+ * in the first voter set becomes a voter only after AddVoter has added it.
  *
- * Reason for the second round: assume that the directory of the founder was wiped after it had created a first voter
- * set. In the first round, voter B can reply `fresh` to the new founder, restart, and then adopt the old set from voter
- * C. If the directory of C is wiped before C replies, C also replies `fresh`, and the founder would create a second
- * cluster. The second round starts after all listed voters have replied, so no voter can adopt a set from a wiped
- * directory any more. In the second round, B therefore replies with the old set, and the new founder adopts this set.
+ * Reason for the second round: assume that the founder created a first voter set, and that its directory was wiped
+ * later. In the first round, voter B can reply `fresh` to the new founder, restart, and then adopt the old set from
+ * voter C. If the directory of C is wiped before C replies, C also replies `fresh`. With only one round, the founder
+ * would now create a second cluster. The second round starts after all listed voters have replied. From that moment, no
+ * voter can adopt a set from a wiped directory. In the second round, B therefore replies with the old set, and the new
+ * founder adopts this set.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { clusterId, type ClusterId, type DirectoryId, type VoterId } from '../base/ids.ts';
@@ -93,16 +94,16 @@ export interface IntroduceRequest {
   readonly voterId: VoterId;
   readonly directoryId: DirectoryId;
   /**
-   * Ids of the voters in the configuration of the sender. If the lists of two voters differ, these voters create no
-   * cluster.
+   * Ids of the voters in the configuration of the sender. If the lists of two voters differ, these voters do not create
+   * a cluster.
    */
   readonly listed: readonly VoterId[];
 }
 
 export type IntroduceReply =
   /**
-   * With this reply, the voter promises to accept no first voter set that was created with an earlier directory id of
-   * the founder.
+   * This reply is a promise: the voter will reject any first voter set that contains an earlier directory id of the
+   * founder.
    */
   | { readonly type: 'fresh'; readonly directoryId: DirectoryId; readonly apiEndpoint: string }
   /** The voter already belongs to a cluster. `founding` is the first voter set of this cluster. */
@@ -127,7 +128,7 @@ export type BootstrapEvent =
 export type BootstrapEffect =
   | { readonly type: 'request'; readonly to: VoterId; readonly round: number; readonly request: IntroduceRequest }
   | { readonly type: 'reply'; readonly callId: number; readonly reply: IntroduceReply }
-  /** Stores the first voter set durably, at most once in the life of a directory. */
+  /** Stores the first voter set durably, at most once in the lifetime of a directory. */
   | { readonly type: 'persist'; readonly founding: FoundingSet }
   /** The voter has joined the cluster, and starts Raft with this first voter set. */
   | { readonly type: 'joined'; readonly founding: FoundingSet; readonly role: FoundingRole }
@@ -135,8 +136,8 @@ export type BootstrapEffect =
   | { readonly type: 'report'; readonly problem: BootstrapProblem };
 
 /**
- * `founder`: the directory is in the first voter set and votes. `outsider`: the directory belongs to a new node or a
- * replaced disk, and votes only after AddVoter has added it to the voter set.
+ * The role is `founder` if the directory is in the first voter set. A founder votes. The role is `outsider` for a new
+ * node or a replaced disk. An outsider votes only after AddVoter has added it to the voter set.
  */
 export type FoundingRole = 'founder' | 'outsider';
 
@@ -168,8 +169,8 @@ export interface BootstrapOptions {
   readonly peerEndpoint: string;
   readonly apiEndpoint: string;
   /**
-   * The voters in the configuration of this node. If the node joins a running cluster, the list may not contain the
-   * node itself.
+   * The voters in the configuration of this node. If the node joins a running cluster, the node itself may be missing
+   * from the list.
    */
   readonly listed: readonly ListedVoter[];
   /** First voter set of the cluster; undefined if the voter has not joined a cluster yet. */
@@ -190,13 +191,13 @@ type BootstrapState =
     }
   | {
       readonly name: 'waiting-for-founder';
-      /** Directory id that the founder sent when it replied to this voter in the current round. */
+      /** The founder's directory id, taken from its reply to this voter in the current round. */
       confirmed: DirectoryId | undefined;
-      /** Directory id in the request of the founder that started the current round. */
+      /** The founder's directory id, taken from the request that started the current round. */
       introducedBy: DirectoryId | undefined;
       /**
-       * Directory id of the founder that got the latest reply `fresh`. The voter adopts a first voter set only if the
-       * set contains this directory id.
+       * Directory id that the founder had when this voter last replied `fresh` to it. The voter adopts a first voter
+       * set only if the set contains this directory id.
        */
       promised: DirectoryId | undefined;
     }
@@ -290,7 +291,7 @@ export class RaftBootstrap implements StateMachine<BootstrapEvent, BootstrapEffe
   }
 
   #listProblem({ voterId, listed }: IntroduceRequest): IntroduceReply | undefined {
-    // Only listed voters create a cluster. If the sender is not listed, it joins a running cluster, and its list may
+    // Only listed voters create a cluster. A sender that is not listed is joining a running cluster, so its list may
     // differ from the list of this voter.
     if (!this.#listedIds.includes(voterId) || sameIds(listed, this.#listedIds)) return undefined;
     this.#report({ type: 'lists-differ', with: voterId, ours: this.#listedIds, theirs: listed });
@@ -299,8 +300,8 @@ export class RaftBootstrap implements StateMachine<BootstrapEvent, BootstrapEffe
 
   /**
    * Replies to a request while this voter belongs to no cluster. A request of the founder may arrive late, after the
-   * directory of the founder was wiped. This voter therefore requests the directory id from the founder. The founder
-   * gets the reply `fresh` only if the directory id in its request is equal to the directory id in its own reply.
+   * directory of the founder was wiped. This voter therefore asks the founder for its current directory id. It replies
+   * `fresh` only if the request contains that id.
    */
   #replyAsFresh(
     state: Extract<BootstrapState, { name: 'waiting-for-founder' }>,
@@ -312,7 +313,7 @@ export class RaftBootstrap implements StateMachine<BootstrapEvent, BootstrapEffe
       return this.#introduction();
     }
     // The first request with a new directory id starts a new round. Further requests with the same id do not start a
-    // round, because the replies of the running round would then be outdated.
+    // round, because a new round would make the pending replies outdated.
     if (state.introducedBy !== directoryId) {
       state.introducedBy = directoryId;
       state.confirmed = undefined;
@@ -403,14 +404,14 @@ export class RaftBootstrap implements StateMachine<BootstrapEvent, BootstrapEffe
     const founder = founding.voters[0];
     assert(founder !== undefined, 'a first voter set must not be empty', { clusterId: founding.clusterId });
     if (founder.directoryId === this.#self.directoryId) {
-      // A voter stores the first voter set before it sends the set to another voter.
-      // The disk of this voter has therefore lost a flushed write.
+      // A voter stores the first voter set before it sends the set to another voter. This voter created the set but no
+      // longer has it, so its disk has lost a flushed write.
       this.#report({ type: 'founding-lost', founding });
       return;
     }
     const promised = this.#state.name === 'waiting-for-founder' ? this.#state.promised : undefined;
-    // This voter has replied `fresh` to a founder with another directory id. The directory that created this first
-    // voter set was therefore wiped, and the voter must not adopt the set.
+    // This voter has replied `fresh` to a founder with another directory id. The received set therefore comes from a
+    // directory that was wiped later, and the voter must not adopt it.
     if (promised !== undefined && promised !== founder.directoryId) return;
     this.#persist(founding);
   }

@@ -1,8 +1,8 @@
 /**
  * The state that all roles share, and the operations that do not depend on the role: append, truncate, persist, apply.
  *
- * A voter applies an entry when the entry is committed and durable on this voter, so applied <= committed and applied
- * <= durable.
+ * A voter applies an entry when the entry is committed and durable on this voter. In terms of indexes: applied <=
+ * committed and applied <= durable.
  */
 import { assert } from '../base/assert.ts';
 import type { DirectoryId, VoterId } from '../base/ids.ts';
@@ -19,8 +19,8 @@ import { firstRound, type Progress, type RaftRole } from './roles.ts';
 import { VoterSets } from './voter-sets.ts';
 
 /**
- * Maximum number of messages that wait until the current term and vote are durable. Above this limit, the core drops
- * the oldest message.
+ * Maximum number of messages that wait until the current term and the vote are durable. Above this limit, the core
+ * drops the oldest message.
  */
 const unsentMessagesMax = 64;
 
@@ -33,7 +33,7 @@ interface PendingProposal {
 
 /**
  * The proposals whose entries are not applied yet. When this voter loses the leadership, proposals with committed
- * entries stay in the queue, and the core reports an unknown outcome for all other proposals.
+ * entries stay in the queue. The core reports an unknown outcome for all other proposals.
  */
 class PendingProposals {
   readonly #queue: RingQueue<PendingProposal>;
@@ -47,8 +47,8 @@ class PendingProposals {
   }
 
   /**
-   * Returns a problem if the pending proposals would exceed a limit. If no other proposal is pending, a single command
-   * may be larger than the byte limit.
+   * Returns a problem if a new proposal would exceed a limit for pending proposals. If no other proposal is pending, a
+   * single command may be larger than the byte limit.
    */
   checkRoom(bytes: number): Result<void, ProposalProblem> {
     if (this.#queue.length >= this.#limits.uncommittedEntriesMax) {
@@ -123,10 +123,7 @@ export class RaftCore {
   role: RaftRole;
   nowMs: number;
   isStoringChunk = false;
-  /**
-   * True if the voters to which this core sends messages may have changed. The core then tells the driver which
-   * connections it needs.
-   */
+  /** True if the set of peers may have changed. In that case, the core tells the driver which connections it needs. */
   arePeersChanged = false;
   #commitIndex: LogIndex;
   #appliedIndex: LogIndex;
@@ -197,8 +194,8 @@ export class RaftCore {
   }
 
   /**
-   * True if this voter leads and has applied an entry of its own term, so it has applied all entries of earlier
-   * leaders.
+   * True if this voter is the leader and has applied an entry of its own term. This implies that it has applied all
+   * entries of earlier leaders.
    */
   get isEstablished(): boolean {
     return this.role.name === 'leader' && this.role.isEstablished;
@@ -222,8 +219,8 @@ export class RaftCore {
 
   /**
    * A voter may start an election even if an uncommitted entry removes it from the voter set. If no other voter has
-   * this entry, the removed voter has the longest log, and may be the only voter that can win the election (Raft
-   * thesis, section 4.2.2).
+   * this entry, the removed voter has the longest log. It may be the only voter that can win the election (Raft thesis,
+   * section 4.2.2).
    */
   get mayCampaign(): boolean {
     const { voterId, directoryId } = this;
@@ -233,7 +230,8 @@ export class RaftCore {
   }
 
   /**
-   * True if an entry of the current term is committed. All entries of earlier leaders are then committed as well (R8).
+   * True if an entry of the current term is committed. This implies that all entries of earlier leaders are committed
+   * as well (R8).
    */
   get isTermCommitted(): boolean {
     return this.log.mustTermAt(this.#commitIndex) === this.term;
@@ -247,9 +245,9 @@ export class RaftCore {
   }
 
   /**
-   * The election timeout starts when the next heartbeat is due, so a pause of the leader causes an election only if it
-   * is longer than the minimum election timeout. A sole voter starts its first election immediately, but waits for the
-   * timeout before every further election. Without this delay, it could start a new term before its own vote is
+   * The election timeout starts when the next heartbeat is due. So a pause of the leader causes an election only if the
+   * pause is longer than the minimum election timeout. A sole voter starts its first election immediately, but waits
+   * for the timeout before every further election. Without this delay, it could start a new term before its own vote is
    * durable.
    */
   candidacyDeadlineMs(): number {
@@ -380,8 +378,8 @@ export class RaftCore {
   }
 
   /**
-   * Applies entries that the store has loaded. If a snapshot was installed while the store loaded the entries, the core
-   * ignores them.
+   * Applies entries that the store has loaded. If a snapshot was installed during the load, the core ignores the
+   * entries.
    */
   onLoadedToApply(entries: readonly Entry[]): void {
     this.#isLoadingToApply = false;
@@ -413,8 +411,8 @@ export class RaftCore {
         firstIndex,
       }),
     );
-    // If the voter installed a newer snapshot from the leader while it wrote this snapshot, the log already begins
-    // after `firstIndex`.
+    // The voter may have installed a newer snapshot from the leader while it was writing this one. In that case, the
+    // log already begins after `firstIndex`.
     if (firstIndex <= this.log.previous.index) return;
     this.log.compact(logIndex(firstIndex - 1));
     this.voterSets.onCompact(snapshot);

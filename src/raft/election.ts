@@ -1,6 +1,6 @@
 /**
  * Elections: majorities, changes of role, and the requests and replies for votes. A voter first requests pre-votes, so
- * that a voter that returns after a network failure does not depose a healthy leader.
+ * that it does not depose a healthy leader when it reconnects after a network failure.
  */
 import { assert } from '../base/assert.ts';
 import type { DirectoryId, VoterId } from '../base/ids.ts';
@@ -30,8 +30,7 @@ export function committedByMajority(matchedIndexes: readonly LogIndex[]): LogInd
 }
 
 /**
- * Returns the result of an election. The election is lost when the candidate cannot reach a majority even with the
- * votes of all voters that have not answered.
+ * Returns the result of an election. The candidate has lost when even all remaining votes would not give it a majority.
  */
 export function voteOutcome(votes: {
   readonly voterCount: number;
@@ -129,9 +128,9 @@ function endLeadership(core: RaftCore, role: LeaderRole, isNewTerm: boolean): vo
 }
 
 /**
- * Returns true if this voter has recent contact with a leader, or leads. Such a voter rejects vote and pre-vote
- * requests (Raft thesis, sections 4.2.3 and 9.6). Without this rule, a removed voter, or a voter that the leader cannot
- * reach, could start new elections again and again.
+ * Returns true if this voter is the leader or has recently heard from one. In both cases, it rejects vote and pre-vote
+ * requests (Raft thesis, sections 4.2.3 and 9.6). Without this rule, a voter could cause one election after another if
+ * it was removed or if the leader cannot reach it.
  */
 export function hasLeader(core: RaftCore): boolean {
   const { role, limits } = core;
@@ -141,13 +140,12 @@ export function hasLeader(core: RaftCore): boolean {
 }
 
 /**
- * Replies to a pre-vote request, even if the voter set of this voter does not contain the candidate: the entry that
- * adds the candidate may not have arrived here yet (R12).
+ * Replies to a pre-vote request, even if the candidate is not in the local voter set. The entry that adds the candidate
+ * may not have reached this voter yet (R12).
  */
 export function onPreVoteRequest(core: RaftCore, from: VoterId, message: PreVoteRequest): void {
   const granted = message.term >= core.term && !hasLeader(core) && core.log.isCoveredBy(message.last);
-  // The reply contains the current term of this voter. If the term of the candidate is lower, the candidate enters this
-  // term.
+  // The reply contains the current term of this voter. A candidate with a lower term adopts the term from the reply.
   const { term } = core;
   core.sendWhenDurable(from, { type: 'pre-vote-reply', term, requestTerm: message.term, granted });
 }
@@ -206,8 +204,8 @@ export function countOwnVote(core: RaftCore): void {
 
 function recordVote(core: RaftCore, from: VoterId, fromDirectory: DirectoryId, granted: boolean): void {
   const { role } = core;
-  // The disk of the sender was replaced if its directory id is not in the voter set. The vote of the sender does not
-  // count, because a voter with a new directory id is a new voter (R13).
+  // If the sender's directory id is not in the voter set, its disk was replaced. The vote of the sender does not count,
+  // because a voter with a new directory id is a new voter (R13).
   if (!core.voterSets.includes(from, fromDirectory)) return;
   if (role.name !== 'candidate' || role.granted.has(from) || role.refused.has(from)) return;
   (granted ? role.granted : role.refused).add(from);

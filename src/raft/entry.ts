@@ -42,8 +42,8 @@ export interface LogPosition {
 
 /**
  * Describes a snapshot: the last log entry that it includes, and the voter set at this entry. A log that was never
- * compacted has an empty snapshot at index 0 and term 0. The empty snapshot contains the first voter set, or no voters
- * on a node that waits to be added to the voter set.
+ * compacted has an empty snapshot at index 0 and term 0. The empty snapshot contains the first voter set. On a node
+ * that has not been added to the voter set yet, the empty snapshot contains no voters.
  */
 export interface SnapshotMetadata {
   readonly lastIndex: LogIndex;

@@ -50,8 +50,8 @@ export type VoterChange =
   | { readonly type: 'update'; readonly voter: Voter };
 
 /**
- * The reason why the core loads entries from the store: the leader sends them to a follower (`replicate`), or the voter
- * applies them to its state machine (`apply`).
+ * The core loads entries from the store for one of two purposes: to send them to a follower (`replicate`), or to apply
+ * them to the state machine (`apply`).
  */
 export type LoadPurpose = { readonly type: 'apply' } | { readonly type: 'replicate'; readonly to: VoterId };
 
@@ -64,8 +64,8 @@ export interface SnapshotChunk {
 
 export type RaftEvent =
   /**
-   * Tells the core the time of a monotonic clock in milliseconds. All other events contain no time, so the core uses
-   * the time of the last tick. The driver sends a tick at `wakeAtMs`. If the last tick is too old when another event
+   * Tells the core the time of a monotonic clock in milliseconds. No other event contains a time, so the core uses the
+   * time of the last tick. The driver sends a tick at `wakeAtMs`. If the last tick is too old when another event
    * arrives, the driver first sends a new tick.
    */
   | { readonly type: 'tick'; readonly nowMs: number }
@@ -92,7 +92,7 @@ export type RaftEvent =
   | { readonly type: 'snapshot-chunk-loaded'; readonly to: VoterId; readonly chunk: SnapshotChunk | undefined }
   /**
    * The store has written a chunk of a snapshot. If the checksum of the complete snapshot is wrong, the store reports 0
-   * bytes and `isLast` false, and the transfer starts again (R14).
+   * bytes and sets `isLast` to false. This restarts the transfer (R14).
    */
   | {
       readonly type: 'snapshot-chunk-stored';
@@ -161,7 +161,7 @@ export type RaftEffect =
   | InstallSnapshotEffect
   /** A chunk at offset 0 starts a new transfer and deletes all earlier chunks. */
   | { readonly type: 'store-snapshot-chunk'; readonly chunk: SnapshotChunk }
-  /** Loads at least one entry of the range [from, to], and at most `bytesMax` bytes of entries. */
+  /** Loads entries from the range [from, to]: at most `bytesMax` bytes, but at least one entry. */
   | {
       readonly type: 'load-entries';
       readonly purpose: LoadPurpose;
@@ -178,14 +178,17 @@ export type RaftEffect =
       readonly bytesMax: number;
     }
   | { readonly type: 'send'; readonly to: VoterId; readonly message: RaftMessage }
-  /** Applies committed and durable entries to the state machine, in order and each entry once. */
+  /** Applies committed and durable entries to the state machine, in order. Each entry is applied once. */
   | { readonly type: 'apply'; readonly entries: readonly Entry[] }
   /**
-   * Replaces the contents of the state machine by the snapshot. The next `apply` effect starts with the entry after the
-   * snapshot.
+   * Replaces the contents of the state machine with the snapshot. The next `apply` effect starts with the entry after
+   * the snapshot.
    */
   | { readonly type: 'restore-snapshot'; readonly snapshot: SnapshotMetadata }
-  /** The entry of the proposal is committed. The core returns this effect after the `apply` effect with this entry. */
+  /**
+   * The entry of the proposal is committed. The core returns this effect after the `apply` effect that contains this
+   * entry.
+   */
   | {
       readonly type: 'proposal-committed';
       readonly proposalId: ProposalId;
@@ -207,14 +210,14 @@ export type RaftEffect =
   | { readonly type: 'leadership-established'; readonly term: Term; readonly index: LogIndex }
   /** The voters to which this core sends messages: the other voters, and the joining voter. */
   | { readonly type: 'peers-changed'; readonly peers: readonly Voter[] }
-  /** Only a bug or a forged sender can cause an invalid message. */
+  /** Only a bug or a sender with a forged identity can cause an invalid message. */
   | ({
       readonly type: 'message-rejected';
       readonly from: VoterId;
       readonly message: RaftMessage['type'];
     } & MessageProblem)
   /**
-   * A new voter set has taken effect. Its entry may not be committed yet, and a truncation of this entry would restore
-   * the previous voter set.
+   * A new voter set has taken effect. Its entry may not be committed yet. If the entry is truncated, the previous voter
+   * set is restored.
    */
   | { readonly type: 'voters-changed'; readonly index: LogIndex; readonly voters: readonly Voter[] };

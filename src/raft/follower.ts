@@ -1,7 +1,7 @@
 /**
  * The follower: appends the leader's entries, installs snapshots from the leader, and acknowledges durable entries.
- * Every append gets a reply, even a heartbeat and a repeated append. The reply contains the last index up to which the
- * log of the follower is durable and equal to the log of the leader (R7).
+ * Every append gets a reply, even a heartbeat and a repeated append. The reply contains the index of the last entry
+ * that is durable on the follower and matches the leader's log (R7).
  */
 import { assert } from '../base/assert.ts';
 import type { VoterId } from '../base/ids.ts';
@@ -14,7 +14,7 @@ import type { AppendRequest, SnapshotChunkRequest } from './messages.ts';
 import type { FollowerRole } from './roles.ts';
 
 /**
- * The core calls this function for each message of the leader. If this voter is a candidate of the same term, it
+ * The core calls this function for each message from the leader. If this voter is a candidate in the same term, it
  * becomes a follower.
  */
 export function followLeader(core: RaftCore, from: VoterId, round: number): FollowerRole {
@@ -75,8 +75,9 @@ export function acknowledge(core: RaftCore): void {
 }
 
 /**
- * Appends the entries that are not in the log yet. Returns the last index up to which the log is equal to the leader's
- * log. An old append that arrives late does not remove entries, because the log already contains its entries (R9).
+ * Appends the entries that are not in the log yet. Returns the index of the last entry that is known to match the
+ * leader's log. An old append that arrives late does not remove entries, because the log already contains its entries
+ * (R9).
  */
 function appendFitting(core: RaftCore, { previous, entries }: AppendRequest): LogIndex {
   let last = logIndex(previous.index);
@@ -141,8 +142,8 @@ export function onChunkStored(core: RaftCore, stored: Extract<RaftEvent, { type:
   assert(core.isStoringChunk, 'the follower must be storing a chunk when a write of a chunk ends');
   core.isStoringChunk = false;
   const { role } = core;
-  // A new leader may have started to send its own snapshot during the write. The stored chunk then belongs to the
-  // previous transfer.
+  // A new leader may have started to send its own snapshot during the write. In that case, the stored chunk belongs to
+  // the previous transfer.
   if (role.name !== 'follower' || role.incoming === undefined) return;
   if (!isSame(role.incoming.snapshot, stored.snapshot)) return;
   role.incoming.nextOffset = stored.nextOffset;
@@ -167,8 +168,8 @@ export function installWhenIdle(core: RaftCore): void {
 }
 
 /**
- * Returns true if this voter does not need the snapshot, because its log contains the last entry of the snapshot. The
- * log then also contains all earlier entries (R3).
+ * Returns true if this voter does not need the snapshot, because its log contains the last entry of the snapshot. This
+ * implies that the log also contains all earlier entries (R3).
  */
 function hasSnapshotState(core: RaftCore, snapshot: SnapshotMetadata): boolean {
   if (snapshot.lastIndex <= core.commitIndex) return true;

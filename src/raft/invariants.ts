@@ -44,7 +44,7 @@ class VoterInvariants {
   #before: VoterState;
   #nowMs = Number.NEGATIVE_INFINITY;
   /**
-   * Time of the last reply of each peer. If a peer has not replied yet, the map contains the time of the leader's first
+   * Time of the last reply of each peer. If a peer has not replied yet, its value is the time of the leader's first
    * tick.
    */
   readonly #lastContactMs = new Map<DirectoryId, number>();
@@ -228,8 +228,8 @@ class DurableModel {
   }
 
   /**
-   * Compares this model with the state that a restarted voter has loaded. The method compares only entries that both of
-   * them contain, because the store can delete old entries without a write of the core.
+   * Compares this model with the state that a restarted voter has loaded. Only entries that exist on both sides are
+   * compared, because the store can delete old entries without a write request from the core.
    */
   #isEqual(found: DurableModel): boolean {
     const { term, votedFor } = this.hardState;
@@ -250,11 +250,11 @@ interface Watched {
   appliedIndex: LogIndex;
   voterSet: VoterSet;
   /**
-   * True if the voter was the leader at the end of its previous step. The checks use this value, because a leader can
+   * True if the voter was the leader at the end of its previous step. The checks need this value because a leader can
    * commit an entry and resign in the same step.
    */
   isLeader: boolean;
-  /** For each read, the highest commit index of the cluster when the read arrived. */
+  /** For each read, the highest commit index in the cluster at the time when the read arrived. */
   readonly reads: Map<number, number>;
 }
 
@@ -377,8 +377,9 @@ export class RaftClusterInvariants {
   }
 
   /**
-   * Checks that every committed entry is on the disks of a majority of the voters (R7, R8, R12, R13). If the leader has
-   * also changed the voter set in this step, the check accepts a majority of the old or of the new voter set.
+   * Checks that every committed entry is on the disks of a majority of the voters (R7, R8, R12, R13). The leader may
+   * also have changed the voter set in this step. In that case, the check accepts a majority of the old or of the new
+   * set.
    */
   #checkMajority(view: RaftView, setBefore: VoterSet): void {
     const index = view.commitIndex;
@@ -437,8 +438,8 @@ export class RaftClusterInvariants {
   }
 
   /**
-   * Checks that two entries with the same index and term are equal, and that the entries directly before them have the
-   * same term. All earlier entries are then also equal (R3).
+   * Checks that two entries with the same index and term are equal. The entries directly before them must also have the
+   * same term. It follows that all earlier entries are also equal (R3).
    */
   #checkWritten(view: RaftView, entry: Entry): void {
     const previousTerm = view.log.termAt((entry.index - 1) as LogIndex);

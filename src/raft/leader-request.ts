@@ -33,9 +33,9 @@ export type LeaderRefusal =
 
 export type LeaderReply =
   /**
-   * `index` is the index of the log entry that the request created, the commit index for a read, or 0 for a leadership
-   * transfer. `followsUnknownOutcome` is true if the request was sent several times, and the outcome of one attempt is
-   * unknown. A voter never sends this field to another node.
+   * `index` is the index of the log entry that the request created. For a read, it is the commit index. For a
+   * leadership transfer, it is 0. `followsUnknownOutcome` is true if the request was sent several times, and the
+   * outcome of one attempt is unknown. A voter never sends this field to another node.
    */
   | {
       readonly type: 'done';

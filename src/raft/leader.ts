@@ -1,7 +1,7 @@
 /**
- * The leader: heartbeats, commits, proposals, voter changes, reads and leadership transfer. If a majority has stored an
- * entry of an earlier term, a later leader could still overwrite this entry. The leader therefore commits such an entry
- * only together with an entry of its own term (R8, figure 8 of the Raft paper).
+ * The leader: heartbeats, commits, proposals, voter changes, reads and leadership transfer. A later leader could
+ * overwrite an entry of an earlier term, even if a majority has stored the entry. The leader therefore commits an entry
+ * of an earlier term only together with an entry of its own term (R8, figure 8 of the Raft paper).
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import type { DirectoryId, VoterId } from '../base/ids.ts';
@@ -29,8 +29,8 @@ export type PeerReply = AppendReply | AppendRejection | SnapshotChunkReply;
 
 export function onLeaderTick(core: RaftCore, role: LeaderRole): void {
   if (!hasMajorityContact(core, role)) {
-    // Without contact to a majority, the leader resigns, because another voter may already lead a later term.
-    // `becomeFollower` also answers all pending proposals and reads.
+    // The leader resigns if it has lost contact with a majority, because another voter may already be the leader of a
+    // later term. `becomeFollower` also answers all pending proposals and reads.
     becomeFollower(core, core.term, undefined);
     return;
   }
@@ -176,8 +176,8 @@ function advanceJoining(core: RaftCore, role: LeaderRole): void {
     return;
   }
   if (role.transfer !== undefined || !core.proposals.checkRoom(0).ok) return;
-  // The leader has already checked this change when the request arrived. The change is still valid, because no other
-  // change of the voter set starts while a voter joins.
+  // The leader already checked this change when the request arrived. The change is still valid, because no other change
+  // of the voter set starts while a voter is joining.
   const decided = decideVoters(core.voterSets.voters, { type: 'add', voter });
   assert(decided.ok, 'it must still be possible to add a joining voter');
   role.joining = undefined;
@@ -221,8 +221,8 @@ function findProposalProblem(core: RaftCore, bytes: number): ProposalProblem | u
 }
 
 /**
- * Rejects a voter change if another voter change is not committed yet, or if no entry of this term is committed yet
- * (R11). Without this rule, two leaders could each append a voter set, and the two sets could have separate majorities.
+ * Rejects a voter change until the previous change and an entry of this term are both committed (R11). Without this
+ * rule, two leaders could each append a voter set, and the majorities of the two sets might not overlap.
  */
 function decideChange(core: RaftCore, change: VoterChange): Result<readonly Voter[], ProposalProblem> {
   const problem = findProposalProblem(core, 0);
@@ -234,10 +234,10 @@ function decideChange(core: RaftCore, change: VoterChange): Result<readonly Vote
 }
 
 /**
- * Linearizable reads without clocks (Raft thesis, section 6.4; R10). The leader answers a read when it has committed an
- * entry of its term, and when a majority has answered a message that the leader sent after the read arrived. If a
- * heartbeat round is running when a read arrives, the read waits for the next round. One round confirms all waiting
- * reads.
+ * Linearizable reads without clocks (Raft thesis, section 6.4; R10). The leader answers a read when two conditions
+ * hold. It has committed an entry of its term, and a majority has answered a message that it sent after the read
+ * arrived. If a heartbeat round is running when a read arrives, the read waits for the next round. One round confirms
+ * all waiting reads.
  */
 export function onRead(core: RaftCore, readId: ReadId): void {
   const { role, leader, limits } = core;

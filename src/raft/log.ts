@@ -88,8 +88,8 @@ export class TermHistory {
 }
 
 /**
- * When the log removes entries from memory, they leave unused slots at the start of the array `#recent`. Above this
- * number of unused slots, the log copies the array without them.
+ * When the log removes entries from memory, they leave unused slots at the start of the array `#recent`. If there are
+ * more unused slots than this, the log copies the array to remove them.
  */
 const droppedSlotsMax = 1024;
 
@@ -234,8 +234,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns entries of the range from `from` to `to`: at least one entry, and at most as many as the limits allow.
-   * Returns undefined if the entry at `from` is not in memory.
+   * Returns entries of the range from `from` to `to`: as many as the limits allow, but at least one. Returns undefined
+   * if the entry at `from` is not in memory.
    */
   recent({ from, to, bytesMax, entriesMax }: RecentRange): readonly Entry[] | undefined {
     assert(from <= to && to <= this.#lastIndex, 'a range of entries must be within the log', () => ({ from, to }));
@@ -254,8 +254,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the last position at which this log and the log of another voter may be equal. A search for the last common
-   * entry can skip all positions after it. `rejected` is a position of the log of the other voter.
+   * Returns the last position at which this log and the log of another voter may still match. The search for the last
+   * common entry can skip all later positions. `rejected` is a position in the other voter's log.
    */
   conflictHint(rejected: LogPosition): LogPosition {
     const upTo = logIndex(Math.min(rejected.index, this.#lastIndex));

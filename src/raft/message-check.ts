@@ -1,5 +1,5 @@
 /**
- * Validates messages of other voters. The core rejects an invalid message, so that the message cannot cause a failed
+ * Validates messages from other voters. The core rejects an invalid message, so that the message cannot cause a failed
  * assertion.
  *
  * The core does not validate the contents of commands and snapshots, because a voter cannot skip committed entries.
@@ -14,14 +14,14 @@ import type { PeerReply } from './leader.ts';
 import type { AppendRequest, RaftMessage, SnapshotChunkRequest } from './messages.ts';
 
 /**
- * Highest term that a voter accepts in a message. Each election increases the term, so the limit is much lower than the
- * largest safe integer.
+ * Highest term that a voter accepts in a message. The limit is far below the largest safe integer, so that later
+ * elections can still increase the term.
  */
 const termMax = 2 ** 52;
 
 /**
  * Returns undefined if the message is valid, or if its term is lower than the current term. The core does not use the
- * contents of a message of an earlier term.
+ * contents of a message from an earlier term.
  */
 export function findMessageProblem(core: RaftCore, from: VoterId, message: RaftMessage): MessageProblem | undefined {
   const { term } = message;

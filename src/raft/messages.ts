@@ -25,8 +25,8 @@ export interface VoteRequest {
   readonly term: Term;
   readonly last: LogPosition;
   /**
-   * True if the leader has requested this election, in order to transfer its leadership. The other voters then accept
-   * the vote request although they have recent contact with the leader.
+   * True if the leader has requested this election, in order to transfer its leadership. In that case, the other voters
+   * accept the vote request even if they have recently heard from the leader.
    */
   readonly isTransfer: boolean;
 }
@@ -46,8 +46,8 @@ export interface AppendRequest {
   /** The leader's commit index, which may be higher than the index of the last entry in this message. */
   readonly commitIndex: LogIndex;
   /**
-   * Number of the leader's heartbeat round. The follower returns this number, which proves that it received a message
-   * that the leader sent after the start of the round.
+   * Number of the leader's heartbeat round. The follower sends this number back, to prove that it has received a
+   * message from this round.
    */
   readonly round: number;
 }
@@ -65,7 +65,7 @@ export interface AppendRejection {
   readonly term: Term;
   readonly round: number;
   readonly rejectedIndex: LogIndex;
-  /** The last position at or below `rejectedIndex` at which the two logs could be equal. */
+  /** The last position at or below `rejectedIndex` at which the two logs may still match. */
   readonly hint: LogPosition;
 }
 
@@ -112,8 +112,8 @@ export type RaftMessage =
   | TimeoutNow;
 
 /**
- * The first message on a stream between two voters, which identifies the sender and the receiver. A voter whose disk
- * was replaced has a new directory id.
+ * The first message on a stream between two voters. It identifies the sender and the receiver. A voter whose disk was
+ * replaced has a new directory id.
  */
 export interface PeerHello {
   readonly clusterId: ClusterId;
@@ -153,7 +153,7 @@ export function findHelloProblem(self: LocalVoter, hello: PeerHello): HelloProbl
   return undefined;
 }
 
-/** Request for the metadata log from an observer, a node that follows the log but does not vote. */
+/** An observer's request for the metadata log. An observer is a node that follows the log but does not vote. */
 export interface FollowRequest {
   readonly clusterId: ClusterId;
   /** Index of the last entry that the observer has; 0 if it has none. */
@@ -161,7 +161,7 @@ export interface FollowRequest {
 }
 
 export type FollowReply =
-  /** The voter sends this message regularly while it has no new entries and knows a leader. */
+  /** The voter sends this message regularly while it knows a leader but has no new entries. */
   | { readonly type: 'alive' }
   | { readonly type: 'entries'; readonly entries: readonly Entry[] }
   | { readonly type: 'snapshot-piece'; readonly piece: Uint8Array; readonly isLast: boolean };

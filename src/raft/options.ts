@@ -15,7 +15,7 @@ export interface RaftLimits {
   /** Maximum size of the entries in an append request. A request with a single entry may be larger. */
   readonly appendBytesMax: number;
   readonly appendEntriesMax: number;
-  /** Maximum number of unanswered append requests with entries per follower. */
+  /** Maximum number of unanswered append requests per follower. Only requests with entries count. */
   readonly inFlightAppendsMax: number;
   readonly inFlightBytesMax: number;
   /** Maximum number of proposals that are not committed yet. At this limit, the leader refuses new proposals. */
@@ -31,10 +31,7 @@ export interface RaftLimits {
   readonly loadBytesMax: number;
   readonly snapshotChunkBytesMax: number;
   readonly pendingReadsMax: number;
-  /**
-   * Maximum time in which a new voter must copy the log. After this time, the leader rejects the request to add the
-   * voter.
-   */
+  /** Time limit for a new voter to copy the log. After this time, the leader rejects the request to add the voter. */
   readonly catchUpMsMax: number;
 }
 
@@ -67,13 +64,13 @@ export interface RaftInitialState {
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
   /**
-   * First index of each term in the log. The first element belongs to the entry before `firstIndex`. If this entry does
-   * not exist, the first element contains index 0 and term 0.
+   * First index of each term in the log. The first element belongs to the entry before `firstIndex`. If there is no
+   * entry before `firstIndex`, that element contains index 0 and term 0.
    */
   readonly termStarts: readonly TermStart[];
   /** All voter sets in the log after snapshot.lastIndex, sorted by index. */
   readonly voterSets: readonly VoterSet[];
-  /** The newest entries of the log, without gaps up to lastIndex. */
+  /** The newest entries of the log. They have no gaps and end at `lastIndex`. */
   readonly recentEntries: readonly Entry[];
 }
 

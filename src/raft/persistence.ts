@@ -1,6 +1,6 @@
 /**
- * Tracks which changes of the log and the hard state are waiting for a write, are being written, or are durable. While
- * a write is in flight, the log may replace some of the entries that are being written. The replacing entries become
+ * Tracks the changes to the log and to the hard state. Each change is in one of three states: waiting for a write,
+ * being written, or durable. During a write, the log may replace some entries of that write. The new entries become
  * durable only with the next write (R7).
  */
 import { assert } from '../base/assert.ts';
@@ -14,8 +14,8 @@ interface WriteInFlight {
   readonly snapshot: SnapshotMetadata | undefined;
   readonly bytes: number;
   /**
-   * The last entry that this write makes durable. If the log removes entries during the write, `end` moves back to the
-   * last remaining entry.
+   * The last entry of this write. If the log removes entries during the write, `end` moves back to the last remaining
+   * entry.
    */
   end: LogPosition;
 }
@@ -131,7 +131,7 @@ export class RaftPersistence {
   }
 
   /**
-   * Starts to replace the log by the snapshot. Until the write completes, only applied entries count as durable: they
+   * Starts to replace the log with the snapshot. Until the write completes, only applied entries count as durable: they
    * are in both the old log and the snapshot, so a crash cannot lose them.
    */
   startInstall(snapshot: SnapshotMetadata, appliedIndex: LogIndex): InstallSnapshotEffect {

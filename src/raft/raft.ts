@@ -96,8 +96,8 @@ function completeStep(core: RaftCore): void {
   if (core.role.name === 'leader') updateLeader(core, core.role);
   core.apply();
   if (core.role.name === 'leader') endStepAsLeader(core, core.role);
-  // `persist` was already called in this step. After that call, the leader may have appended a voter set or the first
-  // entry of its term, so the core calls `persist` again.
+  // This is the second call of `persist` in this step. Since the first call, the leader may have appended a voter set
+  // or the first entry of its term.
   core.persist();
   acknowledge(core);
   core.evict();
@@ -120,13 +120,12 @@ function onMessage(core: RaftCore, event: ReceivedMessage): void {
     return;
   }
   if (message.type === 'pre-vote-request') {
-    // This voter does not enter the term of a pre-vote request (R15).
+    // This voter does not adopt the term of a pre-vote request (R15).
     onPreVoteRequest(core, from, message);
     return;
   }
-  // A voter with a lower term than this voter can grant it a pre-vote. The reply then contains the lower term, but
-  // still counts. If a candidate ignored such replies, a voter with the longest log and the highest term could never
-  // win (RL4).
+  // A candidate can get a pre-vote from a voter with a lower term. The reply contains that lower term, but still
+  // counts. If it did not count, a voter with the longest log and the highest term could never win (RL4).
   if (message.term < core.term && message.type !== 'pre-vote-reply') {
     answerOldTerm(core, from, message);
     return;
@@ -163,7 +162,7 @@ function dispatch(core: RaftCore, { from, fromDirectory, message }: ReceivedMess
   }
 }
 
-/** Rejects a request of an earlier term, and ignores a reply of an earlier term (R16). */
+/** Handles a message from an earlier term: a request is rejected, and a reply is ignored (R16). */
 function answerOldTerm(core: RaftCore, from: VoterId, message: RaftMessage): void {
   const { term } = core;
   if (message.type === 'vote-request') {

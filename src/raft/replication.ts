@@ -3,8 +3,8 @@
  *
  * The leader sends entries before they are durable on its own disk. `ProgressMode` describes the modes of replication.
  * In replicate mode, each heartbeat contains the position of the last sent entry (`previous`). The peer rejects the
- * heartbeat if it does not have this entry, so the leader detects a lost append. In snapshot mode, `previous` has index
- * 0 and term 0, so the peer never rejects the heartbeat.
+ * heartbeat if it does not have this entry, so the leader can detect a lost append. In snapshot mode, `previous` has
+ * index 0 and term 0, so the peer never rejects the heartbeat.
  */
 import { assert } from '../base/assert.ts';
 import type { VoterId } from '../base/ids.ts';
@@ -71,11 +71,11 @@ export function onAppendReply(core: RaftCore, progress: Progress, reply: AppendR
     if (progress.nextIndex === progress.matchedIndex + 1) progress.replicate();
     return;
   }
-  // If the peer has received the missing entries in appends during the snapshot transfer, it does not need the rest of
-  // the snapshot.
+  // Appends may have delivered the missing entries during the snapshot transfer. In that case, the peer does not need
+  // the rest of the snapshot.
   const snapshotIndex = mode.transfer.snapshot?.lastIndex ?? Infinity;
   if (progress.matchedIndex >= core.log.previous.index) progress.replicate();
-  // The peer has installed the whole snapshot. During the transfer, the leader has deleted more log entries, so the
+  // The peer has installed the whole snapshot. However, the leader deleted more log entries during the transfer, so the
   // peer needs a newer snapshot.
   else if (progress.matchedIndex >= snapshotIndex) startSnapshot(core, progress);
 }
@@ -96,8 +96,8 @@ export function onAppendRejection(core: RaftCore, progress: Progress, rejection:
 }
 
 /**
- * Sends entries to the peer after the store has loaded them. If the log has changed while the store loaded the entries,
- * or if the peer now needs different entries, the function does not send the loaded entries.
+ * Sends entries to the peer after the store has loaded them. The function sends nothing if the log changed during the
+ * load, or if the peer now needs different entries.
  */
 export function onLoadedToReplicate(core: RaftCore, to: VoterId, entries: readonly Entry[]): void {
   const { role } = core;
@@ -108,8 +108,8 @@ export function onLoadedToReplicate(core: RaftCore, to: VoterId, entries: readon
   if (progress.mode.name !== 'replicate') return;
   const first = entries[0];
   if (first === undefined) {
-    // The store has deleted these entries after a snapshot, but has not reported the compaction yet. The peer therefore
-    // gets a snapshot instead of these entries.
+    // The store has deleted the requested entries after a snapshot, but has not reported the compaction yet. The peer
+    // therefore gets a snapshot instead.
     if (loadingFrom === progress.nextIndex) startSnapshot(core, progress);
     return;
   }

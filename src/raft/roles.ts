@@ -14,13 +14,15 @@ interface AppendInFlight {
   readonly bytes: number;
 }
 
-/** The progress of sending a snapshot to a peer. `snapshot` is undefined until the store has loaded the first chunk. */
+/**
+ * The progress of a snapshot transfer to a peer. `snapshot` is undefined until the store has loaded the first chunk.
+ */
 export interface SnapshotTransfer {
   snapshot: SnapshotMetadata | undefined;
   offset: number;
   /**
-   * Offset after the last byte that the leader has sent. If a reply confirms bytes after this offset, the leader
-   * ignores the reply.
+   * Offset after the last byte that the leader has sent. The leader ignores a reply that confirms bytes beyond this
+   * offset.
    */
   sentEnd: number;
   isLoading: boolean;
@@ -40,7 +42,7 @@ export interface SnapshotTransfer {
 export type ProgressMode =
   /**
    * `sent` describes the entries that the leader has sent in this mode. The peer may answer before these entries are
-   * durable on its disk, so they still count as unacknowledged when the mode `replicate` begins.
+   * durable on its disk. So the entries still count as unacknowledged when `replicate` mode begins.
    */
   | { readonly name: 'probe'; isWaiting: boolean; sent: AppendInFlight | undefined }
   | { readonly name: 'replicate' }
@@ -48,12 +50,12 @@ export type ProgressMode =
 
 export class Progress {
   readonly peer: Voter;
-  /** A joining peer receives all entries, but counts in no majority (R12). */
+  /** A joining peer receives all entries, but does not count toward any majority (R12). */
   isVoter: boolean;
   mode: ProgressMode = { name: 'probe', isWaiting: false, sent: undefined };
   loadingFrom: LogIndex | undefined;
   lastContactMs: number;
-  /** The highest heartbeat round of this leadership that the peer has answered. */
+  /** The highest heartbeat round that the peer has answered in this term. */
   ackedRound = 0;
   commitIndexSent: LogIndex = indexZero;
   #matchedIndex: LogIndex = indexZero;
@@ -121,8 +123,8 @@ export class Progress {
   }
 
   /**
-   * Handles an acknowledgement of all entries up to `index`. If a late reply contains a lower index than the matched
-   * index, it has no effect.
+   * Handles an acknowledgement of all entries up to `index`. A late reply has no effect if its index is below the
+   * matched index.
    */
   onMatched(index: LogIndex): void {
     if (index > this.#matchedIndex) this.#matchedIndex = index;
@@ -171,8 +173,7 @@ export class Progress {
 
 /**
  * Number of the first heartbeat round of a leader. This round confirms no reads, so the leader does not need a fast
- * reply. If a follower gets new entries in this round, it can therefore wait until they are durable, and then send a
- * single reply.
+ * reply. If a follower gets new entries in this round, it can wait until they are durable and reply only once.
  */
 export const firstRound = 1;
 
@@ -181,7 +182,7 @@ export interface FollowerRole {
   leader: VoterId | undefined;
   leaderContactMs: number;
   electionDeadlineMs: number;
-  /** The log is equal to the leader's log up to this index. The verified index never decreases within a term. */
+  /** The log matches the leader's log up to this index. The verified index never decreases within a term. */
   verifiedIndex: LogIndex;
   round: number;
   /** True if the follower must send a reply in this step, even if no new entries have become durable. */
@@ -225,8 +226,8 @@ export interface LeaderRole {
 export interface PendingRead {
   readonly readId: ReadId;
   /**
-   * The state machine must have applied all entries up to this index before the read is answered. The entries up to
-   * this index include all entries that were acknowledged before the read arrived.
+   * The read is answered only after the state machine has applied all entries up to this index. When the read arrived,
+   * no acknowledged entry was above this index.
    */
   readonly index: LogIndex;
 }

@@ -1,7 +1,7 @@
 /**
  * The voter sets of the log and the snapshot, and the rules for changing them.
  *
- * A new voter set takes effect when its entry is appended, and a truncation of this entry restores the previous set
+ * A new voter set takes effect when its entry is appended. If this entry is truncated, the previous set is restored
  * (R11). Voters change one at a time, so every majority of the old set shares a voter with every majority of the new
  * set (Raft thesis, section 4.1).
  */
@@ -98,7 +98,7 @@ export class VoterSets {
 export function decideVoters(voters: readonly Voter[], change: VoterChange): Result<readonly Voter[], ProposalProblem> {
   switch (change.type) {
     case 'add':
-      // A voter with a new directory id can be added only after the voter with the old directory id was removed.
+      // To give a voter a new directory id, the operator must first remove the voter, and then add it again.
       return voters.some((voter) => voter.voterId === change.voter.voterId)
         ? refused({ type: 'already-a-voter' })
         : ok([...voters, change.voter]);

@@ -40,12 +40,13 @@ export interface InitProducer {
   readonly transactionalId: string;
   readonly timeoutMs: number;
   /**
-   * New producer id. Undefined in the first request. If the producer is new or has used all epochs of its previous id,
-   * the coordinator then asks for a new id with the problem `needs-producer-id`.
+   * New producer id. It is undefined in the first request. The coordinator rejects that request with
+   * `needs-producer-id` if the producer is new or has used all epochs of its previous id.
    */
   readonly newProducerId: ProducerId | undefined;
   /**
-   * Current id and epoch of a running producer that requests a new epoch after an error; undefined if a program starts.
+   * Current id and epoch of a running producer that requests a new epoch after an error. The field is undefined for a
+   * program that has just started.
    */
   readonly current: ProducerEpoch | undefined;
 }
@@ -75,9 +76,9 @@ export interface EndTransaction extends OfProducer {
   readonly type: 'end';
   readonly outcome: TransactionOutcome;
   /**
-   * If this field is defined, the producer continues in a new epoch, so that a late request cannot join the next
-   * transaction (KIP-890). `newProducerId` is undefined in the first request. If the producer has used all epochs of
-   * its id, the coordinator asks for a new id with the problem `needs-producer-id`.
+   * If this field is defined, the producer gets a new epoch, so that a late request cannot join the next transaction
+   * (KIP-890). `newProducerId` is undefined in the first request. If the producer has used all epochs of its id, the
+   * coordinator rejects that request with `needs-producer-id`.
    */
   readonly renewal?: { readonly newProducerId: ProducerId | undefined };
 }
@@ -91,8 +92,8 @@ export interface CheckTransaction extends ProducerEpoch {
   readonly participant: TransactionParticipant;
   /**
    * First offset of the open transaction of this producer. A partition sends this offset only if the transaction has
-   * been open for a long time. The marker of the transaction can be missing after an unclean election, and the
-   * coordinator then writes the marker again (T9). In the same situation, a group sends the offset 0.
+   * been open for a long time. In the same situation, a group sends the offset 0. If an unclean election has lost the
+   * marker of the transaction, the coordinator writes the marker again (T9).
    */
   readonly openSince: Offset | undefined;
   /**
@@ -102,7 +103,7 @@ export interface CheckTransaction extends ProducerEpoch {
   readonly addsParticipant?: boolean;
   /**
    * Transactional id in the request of the client; undefined if the request contains none. The check fails if the
-   * producer has another transactional id, because a client must not use the producer id of another user.
+   * producer has a different transactional id, because a client must not use the producer id of another user.
    */
   readonly transactionalId?: string | undefined;
 }
@@ -123,16 +124,16 @@ export type TransactionAnswer =
 export interface CheckedTransaction {
   readonly type: 'checked';
   /**
-   * `open`: the participant belongs to the current transaction. `ending`: the coordinator will write a marker. `none`:
-   * the participant does not belong to a transaction. `fenced`: the producer has a newer epoch. `unknown`: the
-   * coordinator does not know the producer.
+   * `open` means that the participant belongs to the current transaction, and `none` means that it belongs to no
+   * transaction. `ending` means that the coordinator will write a marker. `fenced` means that the producer has a newer
+   * epoch. `unknown` means that the coordinator does not know the producer.
    */
   readonly state: 'open' | 'ending' | 'none' | 'fenced' | 'unknown';
   /** Id of the current transaction of the producer. */
   readonly transaction: number;
 }
 
-/** A rejected request changes no transaction of its producer. */
+/** A rejected request does not change any transaction of its producer. */
 export type TransactionRefusal =
   | { readonly type: 'invalid-timeout'; readonly timeoutMs: number }
   /** The caller must send the request again with a new producer id. */
@@ -163,33 +164,36 @@ export type TransactionEvent = EventTime &
     | { readonly type: 'caller-gone'; readonly callId: number }
     | { readonly type: 'tick' }
     | { readonly type: 'written' }
-    /** The log has rejected the write in flight, and does not contain its records. */
+    /** The log has rejected the in-flight write. None of its records are in the log. */
     | { readonly type: 'write-refused' }
     | { readonly type: 'lost-leadership' }
-    /** All participants of the transaction have ended it. */
+    /** All participants have applied the outcome of the transaction. */
     | ({ readonly type: 'outcome-applied' } & EndingTransaction)
   );
 
 export interface EndingTransaction {
   readonly transactionalId: string;
   readonly transaction: number;
-  /** The partition in which the coordinator replaces a missing marker; undefined for the end of a transaction. */
+  /**
+   * The partition in which the coordinator replaces a missing marker. The field is undefined when a transaction ends
+   * normally.
+   */
   readonly hangingIn?: TopicIdPartition | undefined;
 }
 
 export type TransactionEffect =
-  /** Only one write is in flight. */
+  /** At most one write is in flight at a time. */
   | { readonly type: 'write'; readonly records: readonly TransactionLogEntry[] }
   | { readonly type: 'answer'; readonly callId: number; readonly outcome: TransactionCallOutcome }
-  /** The driver ends the transaction in all its participants, and repeats failed attempts until it succeeds. */
+  /** The driver sends the outcome to all participants, and retries until all of them have ended the transaction. */
   | SendOutcomeEffect;
 
 export interface SendOutcomeEffect extends EndingTransaction, ProducerEpoch {
   readonly type: 'send-outcome';
   readonly outcome: TransactionOutcome;
   /**
-   * First offset of the transaction to end, so that a partition ends no other transaction of the producer (T4). The
-   * offset is defined only if the coordinator writes a missing marker again.
+   * First offset of the transaction that must end. This offset prevents the partition from ending another transaction
+   * of the producer (T4). The offset is defined only if the coordinator replaces a missing marker.
    */
   readonly openSince: Offset | undefined;
   readonly partitions: readonly TopicIdPartition[];

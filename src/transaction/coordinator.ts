@@ -1,10 +1,10 @@
 /**
- * The transaction coordinator: the core that handles the transactional producers of one partition of the internal topic
- * `__transactions`, while its broker leads that partition.
+ * The core of the transaction coordinator. It runs on the leader of a partition of the internal topic `__transactions`,
+ * and handles the transactional producers of that partition.
  *
- * The coordinator decides each request immediately, based on a table that includes all earlier decisions. The
- * coordinator responds after a write that began after the decision (T7). If the log rejects a write, the coordinator
- * reverts the write together with all later decisions.
+ * The coordinator decides each request immediately, based on a table that includes all earlier decisions. Before it
+ * responds, the coordinator waits for a write that began after the decision (T7). If the log rejects a write, the
+ * coordinator reverts the write together with all later decisions.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { topicIdPartitionText, type ProducerId, type TopicIdPartition } from '../base/ids.ts';
@@ -42,11 +42,14 @@ type Decided = Result<TransactionAnswer, TransactionRefusal>;
 
 export const transactionTickMs = 250;
 /**
- * After a change of the coordinator, the new coordinator aborts no transaction before this time has passed. The
- * producer could not reach any coordinator during the change, and needs some time to find the new coordinator.
+ * A new coordinator waits this long before it aborts any transaction. The producer could not reach a coordinator during
+ * the failover, and needs some time to find the new one.
  */
 const takeoverMs = 5_000;
-/** Epochs have 15 bits. The abort of a transaction can use one more epoch, so no producer gets the last epoch. */
+/**
+ * Epochs have 15 bits. The coordinator never assigns the last epoch, because aborting a transaction can need one more
+ * epoch.
+ */
 const producerEpochMax = 2 ** 15 - 2;
 const idleCheckMs = 60_000;
 const noTransaction = { transaction: 0, phase: 'empty', partitions: [], requestNumber: undefined } as const;
@@ -70,8 +73,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
    */
   readonly #hanging = new Map<string, Set<string>>();
   /**
-   * All participants have ended these transactions, but the log has rejected the records that complete the
-   * transactions. The coordinator writes these records again.
+   * Transactions that have ended in all participants, but are not yet marked as complete. The log has rejected their
+   * completion records, so the coordinator writes these records again.
    */
   readonly #unfinished = new Map<string, EndingTransaction>();
   #next = new PendingWrite();
@@ -104,8 +107,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   }
 
   /**
-   * Continues the transactions of the previous coordinator: restores their timeouts, and sends the outcomes that are
-   * already decided.
+   * Takes over the transactions of the previous coordinator. The method restores their timeouts, and sends the outcomes
+   * that are already decided.
    */
   #start(moment: EventTime): void {
     this.#hasBegun = true;
@@ -124,7 +127,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   ): void {
     const { phase, timeoutMs, startedMs = wallMs } = producer;
     if (phase !== 'ongoing') return;
-    // The clock of the previous coordinator may have been ahead, so this method limits the remaining time to the
+    // The clock of the previous coordinator may have been ahead. The remaining time is therefore limited to the
     // timeout.
     const remainingMs = Math.min(timeoutMs, Math.max(remainingMsMin, startedMs + timeoutMs - wallMs));
     this.#deadlines.set(transactionalId, nowMs + remainingMs);
@@ -193,8 +196,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   #describe(transactionalId: string): Decided {
     const producer = this.#producers.get(transactionalId);
     if (producer === undefined) return refused({ type: 'unknown-producer' });
-    // After the end of a transaction, the coordinator still stores the partitions of the transaction, but only to
-    // replace missing markers.
+    // After a transaction has ended, the coordinator still stores its partitions. It needs them only to replace missing
+    // markers.
     const partitions = producer.startedMs === undefined ? [] : producer.partitions;
     return ok({ type: 'description', producer: { ...producer, partitions } });
   }
@@ -208,12 +211,13 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       if (this.#producers.size >= transactionalIdsMax)
         return refused({ type: 'limit-reached', limit: 'transactionalIdsMax', max: transactionalIdsMax });
       if (newProducerId === undefined) return refused({ type: 'needs-producer-id' });
-      // The first epoch replaces no epoch. Otherwise, a later request in epoch 0 could look like a retry.
+      // A new producer has no previous epoch, so the code clears `current`. Otherwise, a later request in epoch 0 could
+      // look like a retry.
       return this.#assign({ ...command, current: undefined }, { producerId: newProducerId, producerEpoch: 0 }, moment);
     }
     const { producerId, producerEpoch, phase } = known;
     if (current !== undefined) {
-      // The response to the first attempt of this request was lost.
+      // A producer retries the request if the response to the first attempt was lost.
       const isRetry = hasReplaced(known, current);
       if (isRetry && producerEpoch <= producerEpochMax) return ok({ type: 'producer', producerId, producerEpoch });
       if (!isRetry && (current.producerId !== producerId || current.producerEpoch !== producerEpoch))
@@ -325,11 +329,12 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       const found = this.#findProducer(command);
       if (!found.ok) return found;
       const { phase, producerEpoch, transaction } = found.value;
-      // The request ends the next transaction, to which the coordinator has not added any partition or group yet.
+      // If the previous transaction is still ending, the request refers to the next transaction. That transaction has
+      // no partitions or groups yet.
       if (isEnding(found.value)) return refused({ type: 'concurrent-transaction' });
       const isEmpty = phase !== 'ongoing';
       if (isEmpty && outcome === 'commit') return refused({ type: 'invalid-state', phase });
-      // A producer can also abort a transaction to which the coordinator has added no partitions and no groups.
+      // A producer can also abort an empty transaction, which has no partitions and no groups.
       const ended = isEmpty
         ? ({ phase: 'complete-abort', transaction: transaction + 1, partitions: [] } as const)
         : ({ phase: `prepare-${outcome}` } as const);
@@ -379,7 +384,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       return { state: added.problem.type === 'concurrent-transaction' ? 'ending' : 'none', transaction };
     }
     if (openSince === undefined || typeof participant === 'string') return { state: 'none', transaction };
-    // A running transaction must end first, so the leader asks again later.
+    // If a transaction is in progress, it must end first. The leader will ask again later.
     const hanging = this.#hanging.get(transactionalId) ?? new Set();
     const place = topicIdPartitionText(participant);
     if (phase !== 'ongoing' && !isEnding(known) && !hanging.has(place)) {
@@ -403,7 +408,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
 
   /**
    * Aborts the open transaction of the producer. If `isFenced` is true, the producer cannot begin another transaction
-   * before it has sent InitProducer again.
+   * until it has sent InitProducer again.
    */
   #abort(transactionalId: string, known: TransactionalProducer, { wallMs }: EventTime, isFenced: boolean): void {
     const producerEpoch = known.producerEpoch + (isFenced ? 1 : 0);
@@ -443,8 +448,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       }),
     );
     const phase = known.phase === 'prepare-commit' ? 'complete-commit' : 'complete-abort';
-    // The new state still contains the partitions of the transaction, because a partition can lose its marker and then
-    // needs the outcome again.
+    // The new state still contains the partitions of the transaction, because a partition that loses its marker needs
+    // the outcome again.
     this.#put(transactionalId, { ...known, phase, groups: [], startedMs: undefined, changedMs: wallMs });
   }
 
@@ -532,10 +537,10 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
 }
 
 /**
- * T6: returns the state of a producer whose latest record is older than an unclean election. The lost records may have
- * assigned any later epoch, so the producer gets the last epoch. This epoch fences all instances of the program, and the
- * next instance gets a new producer id. An open transaction is aborted, because the record may lack some of its
- * participants.
+ * T6: returns the state of a producer whose latest record is older than an unclean election. The lost records may
+ * contain any later epoch, so the producer gets the highest possible epoch. This epoch fences all instances of the
+ * program, and the next instance gets a new producer id. An open transaction is aborted, because the surviving record
+ * may lack some of its participants.
  *
  * The coordinator does not have to write this state, because all later coordinators compute the same state (T3).
  */

@@ -17,7 +17,7 @@ export interface ApplyOutcomeRequest extends ProducerEpoch {
   readonly transaction: number;
   readonly coordinatorEpoch: LeaderEpoch;
   readonly outcome: TransactionOutcome;
-  /** Value of `start` in the previous response of the partition; undefined in the first request. */
+  /** The value of `start` from the partition's previous response. It is undefined in the first request. */
   readonly start: TransactionStart | undefined;
 }
 
@@ -29,6 +29,6 @@ export interface TransactionStart {
 }
 
 export interface ApplyOutcomeResponse {
-  /** If the partition returns a start, the coordinator sends the request again with this start. */
+  /** If this field is defined, the coordinator copies it into the request, and sends the request again. */
   readonly start: TransactionStart | undefined;
 }

@@ -1,7 +1,7 @@
 /**
- * The state of a transactional producer, and the records that store it in the internal topic `__transactions`, in the
- * format odradek.internal.v1.TransactionLogKey and TransactionLogValue. Each record describes one producer completely,
- * so the topic can be compacted.
+ * The state of a transactional producer, and the records that store it in the internal topic `__transactions`. The
+ * records have the formats odradek.internal.v1.TransactionLogKey and TransactionLogValue. Each record describes one
+ * producer completely, so the topic can be compacted.
  */
 import type { GroupId, ProducerId, TopicIdPartition } from '../base/ids.ts';
 
@@ -14,7 +14,7 @@ export const transactionLimits = {
   transactionalIdLengthMax: 1_024,
   /** Maximum transaction timeout. Kafka's default maximum is 15 minutes, but Flink's default timeout is one hour. */
   timeoutMsMax: 3_600_000,
-  /** After this time without a transaction, the coordinator deletes the state of the producer. */
+  /** If a producer has no transaction for this long, the coordinator deletes its state. */
   idleMsMax: 7 * 24 * 3_600_000,
   answersWaitingMax: 20_000,
 } as const;
@@ -22,7 +22,7 @@ export const transactionLimits = {
 export type TransactionLimits = { readonly [Name in keyof typeof transactionLimits]: number };
 
 /**
- * The names are the same as in Kafka. With the phases `prepare-commit` and `prepare-abort`, the outcome is decided, but
+ * The names are the same as in Kafka. In the phases `prepare-commit` and `prepare-abort`, the outcome is decided, but
  * some partitions may not have their markers yet.
  */
 export type TransactionPhase =
@@ -37,8 +37,8 @@ export interface TransactionalProducer {
   readonly producerId: ProducerId;
   readonly producerEpoch: number;
   /**
-   * Previous epoch of the producer, if the producer itself requested the current epoch. The coordinator uses the
-   * previous epoch to detect a repeated request.
+   * Previous epoch of the producer. It is set only if the producer itself requested the current epoch. The coordinator
+   * uses the previous epoch to detect a repeated request.
    */
   readonly replacedEpoch: number | undefined;
   readonly timeoutMs: number;
@@ -48,7 +48,7 @@ export interface TransactionalProducer {
   /** Partitions of the latest transaction, even if this transaction has ended. */
   readonly partitions: readonly TopicIdPartition[];
   readonly groups: readonly GroupId[];
-  /** Start of the current transaction on the wall clock; undefined without a transaction. */
+  /** Wall-clock time at which the current transaction started; undefined if there is none. */
   readonly startedMs: number | undefined;
   readonly changedMs: number;
   /** Number of the latest Transact request; undefined if the producer uses the Kafka protocol. */
@@ -62,7 +62,7 @@ export interface TransactionRecord {
   readonly value: TransactionalProducer | undefined;
 }
 
-/** With this record, a coordinator verifies that it still leads the partition. */
+/** A coordinator writes this record to verify that it still leads the partition. */
 export interface TransactionNoOp {
   readonly type: 'no-op';
 }
