@@ -1,7 +1,7 @@
 /**
  * Files that a broker writes for its next start: the high watermarks, a marker file after a clean shutdown, and the
  * boot id of the machine. With the boot id, the broker detects whether the machine has rebooted. If a file is damaged,
- * the broker ignores it, and its start takes longer.
+ * the broker ignores the file and needs more time to start.
  */
 import { parseOffset, type Offset } from '../base/positions.ts';
 import type { Disk } from '../ports/disk.ts';
@@ -60,8 +60,8 @@ export class BrokerCheckpoint {
   }
 
   /**
-   * Deletes the file with the boot id. The deletion needs no flush: if a power failure restores the file, the machine
-   * has a new boot id after the reboot, and the file is not valid.
+   * Deletes the file with the boot id. The deletion needs no flush. The file may reappear after a power failure, but
+   * its boot id no longer matches after the reboot.
    */
   async removeBootId(): Promise<void> {
     if (!this.#isBootIdSaved) return;

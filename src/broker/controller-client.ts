@@ -1,5 +1,5 @@
 /**
- * Sends requests of replicas to the controller: changes of the in-sync replicas, and reports of failed replicas.
+ * Sends the replicas' requests to the controller: changes of the in-sync replicas, and reports of failed replicas.
  */
 import { topicIdPartitionText, type BrokerId, type TopicIdPartition } from '../base/ids.ts';
 import type { BrokerEpoch, LeaderEpoch } from '../base/positions.ts';
@@ -16,7 +16,7 @@ export interface InSyncRequest {
 export interface ReplicaFailureReport {
   readonly key: TopicIdPartition;
   readonly leaderEpoch: LeaderEpoch;
-  /** `repaired`: the replica works again after a failure. */
+  /** The reason `repaired` means that the replica works again after a failure. */
   readonly reason: ReplicaFailure | 'disk-full' | 'repaired';
 }
 
@@ -40,7 +40,7 @@ interface WaitingProposal extends InSyncRequest {
 
 const requestWaitMs = 5000;
 const reportRetryMs = 500;
-/** For each replica, at most one report of a failure and one report of a recovery wait for the controller. */
+/** For each replica, the queue holds at most one failure report and one recovery report. */
 const failureReportsMax = 2;
 
 /**
@@ -138,7 +138,7 @@ function outcomeOf(reply: ControllerOutcome, at: number): ProposalOutcome {
   // The response comes from another node, so it may have the wrong type or too few results.
   const outcome =
     reply.type === 'done' && reply.answer.type === 'in-sync-changed' ? reply.answer.outcomes[at] : undefined;
-  // `stale`: the partition has changed since this broker created the request. An earlier attempt of the same request
-  // may have caused this change, so the outcome is unknown.
+  // The outcome `stale` means that the partition has changed since this broker created the request. An earlier attempt
+  // of the same request may have caused this change, so the outcome is unknown.
   return outcome === undefined || outcome === 'stale' ? 'unknown' : outcome;
 }

@@ -35,27 +35,27 @@ export interface BrokerLifecycleDriverOptions {
   readonly storageReport?: () => StorageReport | undefined;
   readonly onRegistered: (brokerEpoch: BrokerEpoch) => void;
   /**
-   * Called if the controller rejected the registration, if another process replaced this broker, if the broker was
-   * removed from the cluster, or if an invariant failed.
+   * Called if the controller rejected the registration, or if an invariant failed. Also called if this broker was
+   * replaced by another process or removed from the cluster.
    */
   readonly onFatal: (fault: unknown) => void;
 }
 
 const immediately: Schedule = { kind: 'now' };
 /**
- * Number of timer events per heartbeat interval. While the broker registers or shuts down, the number is higher,
- * because the broker must react quickly.
+ * Number of timer events per heartbeat interval. The number is higher during registration and shutdown, when the broker
+ * must react quickly.
  */
 const ticksPerHeartbeat = { joining: 5, active: 1 };
 /**
- * Maximum time to wait for the response to a heartbeat. This time is shorter than the session timeout of the broker, so
- * that the broker can send another heartbeat before its session ends.
+ * Maximum time to wait for the response to a heartbeat. This time is shorter than the session timeout, so the broker
+ * can send another heartbeat before its session ends.
  */
 const heartbeatWaitMs = 1_000;
 const requestWaitMs = 5_000;
 /**
- * Interval between two heartbeats with a storage report. A report is large, because it lists the size of each log, so
- * the other heartbeats contain none.
+ * Interval between two heartbeats with a storage report. The other heartbeats omit the report, because it is large: it
+ * lists the size of each log.
  */
 const storageReportMs = 5_000;
 
@@ -197,8 +197,8 @@ export class BrokerLifecycleDriver {
     const { quorum, registration } = this.#options;
     const command = { type: 'shut-down-broker', brokerId: registration.brokerId, brokerEpoch } as const;
     const reply = await quorum.request({ requestId, command }, requestWaitMs);
-    // The controller rejects the command `shut-down-broker` only if the registration was replaced or removed. The
-    // broker then has no more leaderships to transfer.
+    // The controller rejects the command `shut-down-broker` only if the registration was replaced or removed. In both
+    // cases, the broker has no more leaderships to transfer.
     const revision = reply.type === 'done' || reply.type === 'refused' ? reply.revision : undefined;
     return { type: 'leaderships-transferred', revision };
   }

@@ -18,8 +18,8 @@ export interface BrokerTiming {
 }
 
 /**
- * Returns true if the controller rejected the registration only because the session of an earlier process with the same
- * broker id has not timed out yet. A later attempt to register can then succeed.
+ * Returns true if a later attempt to register can succeed. This is the case if an earlier process with the same broker
+ * id still has a session.
  */
 export function isTemporaryRefusal(refusal: MetadataRefusal): boolean {
   return refusal.type === 'broker-id-in-use';
@@ -56,7 +56,7 @@ interface BrokerLifecycleOptions extends BrokerTiming {
 }
 
 export type BrokerLifecycleEvent =
-  /** The metadata changed. `registration` is the registration of this broker id, possibly by another process. */
+  /** The metadata changed. `registration` is the entry for this broker id, and may belong to another process. */
   | { readonly type: 'image'; readonly revision: LogIndex; readonly registration: BrokerImage | undefined }
   | { readonly type: 'tick'; readonly nowMs: number }
   /**
@@ -91,8 +91,8 @@ type Phase =
   | { readonly name: 'joining'; isRequestPending: boolean; dueMs: number }
   | { readonly name: 'member' }
   /**
-   * The controller moves the leaderships of this broker. `doneAt` is a metadata revision that contains the new leaders,
-   * or undefined until the controller has responded.
+   * In this phase, the controller is moving the leaderships of this broker. `doneAt` is a metadata revision that
+   * contains the new leaders, or undefined until the controller has responded.
    */
   | {
       readonly name: 'transferring';
@@ -107,13 +107,12 @@ type Phase =
 const leavingHeartbeatMsMax = 1_000;
 
 /**
- * Only the committed metadata decides the state of a broker, because a response of the controller may be late or lost,
- * or come from a replaced controller. The broker serves clients only while the metadata contains its registration. The
- * process stops when the metadata contains another process with the same broker id.
+ * Only the committed metadata decides the state of a broker. The responses of the controller are not reliable: they may
+ * be late or lost, or come from an earlier controller. The broker serves clients only while the metadata contains its
+ * registration. The process stops when the metadata contains another process with the same broker id.
  *
  * Each heartbeat contains the metadata revision of the broker. The controller activates the broker when this revision
- * includes the registration. The broker then knows that it no longer leads the partitions that it led before the
- * registration.
+ * includes the registration. At that revision, the broker knows that its earlier leaderships have ended.
  */
 export class BrokerLifecycle implements StateMachine<BrokerLifecycleEvent, BrokerLifecycleEffect> {
   readonly #options: BrokerLifecycleOptions;
@@ -290,10 +289,7 @@ export class BrokerLifecycle implements StateMachine<BrokerLifecycleEvent, Broke
     return this.#heartbeatWhenDue(true);
   }
 
-  /**
-   * Only one heartbeat is in flight. The broker sends the next heartbeat after the response to the previous heartbeat,
-   * or after a timeout.
-   */
+  /** At most one heartbeat is in flight. The broker sends the next one only after a response or a timeout. */
   #heartbeatWhenDue(isLeaving: boolean): void {
     if (this.#isHeartbeatPending || this.#nowMs < this.#heartbeatDueMs || this.#registration === undefined) return;
     this.#isHeartbeatPending = true;

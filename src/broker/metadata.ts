@@ -1,6 +1,6 @@
 /**
- * The interface between a broker and the metadata quorum, and functions that find the state and the configs of a
- * partition in the metadata.
+ * The interface between a broker and the metadata quorum. This file also has functions that look up the state and the
+ * configs of a partition in the metadata.
  */
 import { assert } from '../base/assert.ts';
 import {
@@ -66,8 +66,9 @@ export function findPlacement(
 }
 
 /**
- * Identifies one log of a replica. If the controller removes a replica from a broker and assigns it to the same broker
- * again, the replica gets a new log with a higher `placedAt`, which is the metadata revision of the assignment.
+ * Identifies one log of a replica. `placedAt` is the metadata revision in which the replica was assigned to the broker.
+ * The controller may remove the replica and later assign it to the same broker again. In that case, the replica gets a
+ * new log with a higher `placedAt`.
  */
 export interface ReplicaLogId {
   readonly key: TopicIdPartition;
@@ -75,9 +76,9 @@ export interface ReplicaLogId {
 }
 
 /**
- * The name contains the metadata revision in which the controller assigned the replica to this broker. If the replica
- * was assigned before the feature `metadata` had level 3, this revision is 0, and the name is the same as in earlier
- * releases.
+ * The name contains the metadata revision in which the controller assigned the replica to this broker. This revision is
+ * 0 if the replica was assigned before the feature `metadata` reached level 3. With revision 0, the name is the same as
+ * in earlier releases.
  */
 export function logFolderName({ key, placedAt }: ReplicaLogId): string {
   return placedAt === indexZero ? topicIdPartitionText(key) : `${topicIdPartitionText(key)}-${placedAt}`;
@@ -141,13 +142,14 @@ export function logSettings(image: MetadataImage, key: TopicIdPartition): LogSet
         ? { type: 'every', bytes: replicatedFlushBytes, ms: 1000 }
         : { type: 'each-append' },
     isCompacted: compaction !== undefined,
-    // A segment can exceed `segmentBytesMax` by one batch, and even then each byte position must fit into four bytes.
+    // A segment can exceed `segmentBytesMax` by one batch. Each byte position in the segment must still fit into four
+    // bytes.
     segmentBytesMax: Math.min(numberOf(image, key, 'segment.bytes'), segmentBytesLimit - storedBatchBytesMax),
     segmentAgeMsMax: Math.min(numberOf(image, key, 'segment.ms'), waitMsMax),
   };
 }
 
-/** Limits for the size and the age of a log. An undefined limit does not apply. */
+/** Limits for the size and the age of a log. An undefined value means that there is no limit. */
 export interface Retention {
   readonly bytesMax: number | undefined;
   readonly ageMsMax: number | undefined;
@@ -174,7 +176,7 @@ export function compactionPolicyOf(image: MetadataImage, key: TopicIdPartition):
 
 /**
  * If all replicas lose power at the same time, at most this number of bytes is lost. With a larger limit, each flush
- * would delay other requests: 32 MiB caused delays of 250 ms.
+ * would delay other requests. A limit of 32 MiB caused delays of 250 ms.
  */
 const replicatedFlushBytes = 4 * 1024 * 1024;
 

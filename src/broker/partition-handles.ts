@@ -22,7 +22,7 @@ import type { IsolationLevel, AbortedTransaction } from '../base/transactions.ts
 
 /** `deadlineMs` is a time on the monotonic clock. */
 interface RequestTerms {
-  /** Undefined if the client did not send an epoch. */
+  /** This field is undefined if the client did not send an epoch. */
   readonly leaderEpoch: LeaderEpoch | undefined;
   readonly deadlineMs: number;
 }
@@ -41,22 +41,23 @@ export interface ProduceArguments extends RequestTerms {
   /** Connection on which the client sent the batch; undefined if the broker itself writes the batch. */
   readonly client?: string | undefined;
   /**
-   * Undefined in the first attempt to write the batch. If the partition rejects this attempt with the problem
-   * `unverified-transaction`, the caller asks the transaction coordinator whether the transaction is open. Then the
-   * caller repeats the request with the field `verification` of this problem.
+   * The caller leaves this field undefined in its first attempt to write the batch. If the partition rejects this
+   * attempt with the problem `unverified-transaction`, the caller asks the transaction coordinator whether the
+   * transaction is open. The caller then repeats the request, and copies `verification` from the problem into this
+   * field.
    */
   readonly verification?: number | undefined;
   /** If true, a batch without `verification` is rejected even if its transaction is already open in the partition. */
   readonly isOwnerUnverified?: boolean | undefined;
   /**
-   * True if the broker accepts the batch although the disk is full. Only transaction markers and the records of the
-   * transaction coordinator use this field, because transactions must end even on a full disk: retention cannot delete
-   * the records of an open transaction.
+   * If true, the broker accepts the batch even when the disk is full. Only transaction markers and the records of the
+   * transaction coordinator use this field. Transactions must be able to end on a full disk, because retention cannot
+   * delete the records of an open transaction.
    */
   readonly usesDiskReserve?: boolean | undefined;
-  /** For a marker: the first offset of the transaction that the marker must end. */
+  /** If the batch is a marker, this is the first offset of the transaction that the marker must end. */
   readonly transactionStart?: Offset | undefined;
-  /** If this field is set, the leader writes the batch only if the log end offset has this value. */
+  /** If this field is set, the leader writes the batch only if the log end offset equals this value. */
   readonly expectedEndOffset?: Offset | undefined;
 }
 
@@ -66,7 +67,10 @@ export type ProduceOutcome =
   | { readonly type: 'refused'; readonly problem: ProduceProblem | { readonly type: 'disk-full' } }
   | { readonly type: 'outcome-unknown'; readonly why: UnknownReason };
 
-/** Limits the search in the log for aborted transactions that are no longer in memory. */
+/**
+ * Limits the search for aborted transactions. The broker searches the log for transactions that are no longer in
+ * memory.
+ */
 export interface SearchLimit {
   /** Number of bytes that the search may still read. */
   remainingBytes: number;
@@ -77,8 +81,8 @@ export interface FetchArguments extends RequestTerms {
   readonly from: Offset;
   readonly bytesMin: number;
   /**
-   * Maximum size of the returned batches. Only the first batch may be larger. With the value 0, the fetch waits for
-   * records, but returns no records.
+   * Maximum size of the returned batches. Only the first batch may exceed this limit. With the value 0, the fetch waits
+   * for records, but returns no records.
    */
   readonly bytesMax: number;
   readonly allowFollower: boolean;
@@ -105,7 +109,10 @@ export type FetchOutcome =
        */
       readonly ownedBytes: Uint8Array;
       readonly next: Offset;
-      /** Transactions whose records the consumer must skip. Undefined with the isolation level `read-uncommitted`. */
+      /**
+       * Transactions whose records the consumer must skip. This field is undefined for the isolation level
+       * `read-uncommitted`.
+       */
       readonly aborted?: readonly AbortedTransaction[] | undefined;
     })
   | { readonly type: 'refused'; readonly problem: FetchProblem }
@@ -117,8 +124,8 @@ export type FetchOutcome =
 export type OffsetSpec =
   | { readonly type: 'earliest' }
   /**
-   * The high watermark, or with `read-committed` the last stable offset. A new consumer starts at this offset to read
-   * only new records.
+   * The high watermark. With `read-committed`, it is the last stable offset instead. A new consumer starts at this
+   * offset to read only new records.
    */
   | { readonly type: 'latest' }
   /**
@@ -157,7 +164,7 @@ export type EpochEndOutcome =
     };
 
 export interface DeleteRecordsArguments extends RequestTerms {
-  /** The broker deletes the records below this offset; if it is undefined, the records below the last stable offset. */
+  /** The broker deletes the records below this offset. The default is the last stable offset. */
   readonly before: Offset | undefined;
 }
 
@@ -178,7 +185,7 @@ export interface PendingRequest<Outcome> {
  */
 export interface ReplicaPosition {
   readonly endOffset: Offset;
-  /** Undefined if the log is empty. */
+  /** The epoch is undefined if the log is empty. */
   readonly epoch: LeaderEpoch | undefined;
 }
 
@@ -191,8 +198,8 @@ export interface PartitionHandle {
   readonly openTransactions: readonly OpenTransaction[];
   findTransaction(producer: ProducerId): OpenTransaction | undefined;
   /**
-   * Calls `onOutcome` once, possibly before `produce` returns. The broker calls `produce` for every batch, so `produce`
-   * uses a callback, which is faster than a promise.
+   * Calls `onOutcome` once, possibly before `produce` returns. A callback is faster than a promise, and this method
+   * runs for every batch.
    */
   produce(request: ProduceArguments, onOutcome: (outcome: ProduceOutcome) => void): void;
   fetch(request: FetchArguments): PendingRequest<FetchOutcome>;
@@ -208,15 +215,15 @@ export interface ReplicaLogInfo {
   readonly startOffset: Offset;
   readonly endOffset: Offset;
   readonly isLeader: boolean;
-  /** Undefined if the topic is not compacted. */
+  /** This field is undefined if the topic is not compacted. */
   readonly compaction: CompactionInfo | undefined;
 }
 
 export interface CompactionInfo {
-  /** Number of dirty bytes divided by the number of dirty and compacted bytes, as in Kafka. */
+  /** The dirty bytes divided by the sum of dirty and compacted bytes, as in Kafka. */
   readonly dirtyRatio: number;
   readonly dirtyBytes: number;
-  /** Time of the last compaction on the clock of this broker; undefined if the log was never compacted. */
+  /** Time of the last compaction, by this broker's clock. It is undefined if the log was never compacted. */
   readonly compactedAtMs: number | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Assigns producer ids one by one from blocks that the controller has allocated to this broker. Some ids of a block may
- * never be used, which is no problem, because 2^53 ids exist.
+ * never be used. This is harmless because 2^53 ids exist.
  */
 import type { BrokerEpoch } from '../base/positions.ts';
 import { coordinatorPartitionOf, producerId, type BrokerId, type ProducerId } from '../base/ids.ts';
@@ -11,8 +11,8 @@ import type { BrokerQuorum } from './metadata.ts';
 export interface ProducerIdTerms {
   readonly newest: boolean;
   /**
-   * For a transactional producer: the partition of `__transactions` whose leader coordinates the producer. The method
-   * `take` returns only an id that `coordinatorPartitionOf` maps to this partition.
+   * For a transactional producer, the partition of `__transactions` that stores its state. The method `take` chooses an
+   * id for which `coordinatorPartitionOf` returns this partition.
    */
   readonly coordinator?: number;
 }
@@ -27,10 +27,9 @@ export interface ProducerIdManagerOptions {
 
 const requestWaitMs = 5000;
 /**
- * The broker requests a new block of ids when the controller has allocated more than this number of ids since the
- * broker got its current block. Ids from an old block can be too low: a partition with a full producer table rejects a
- * new producer if its id is lower than the id of an evicted producer. The number is half the size of the producer
- * table.
+ * The broker replaces its block of ids when the controller has allocated more than this number of newer ids. Ids from
+ * an old block can be too low: after a partition has evicted a producer from its full producer table, it rejects new
+ * producers with lower ids. This constant is half the size of the producer table.
  */
 const newerIdsMax = 5_000;
 
@@ -46,7 +45,7 @@ export class ProducerIdManager {
 
   /**
    * Returns an unused producer id. Fails if no controller allocates a block of ids. If `newest` is true, the id is
-   * higher than all ids that other producers already have, as far as the metadata of this broker shows.
+   * higher than the ids of all other producers, according to this broker's metadata.
    */
   async take({ newest, coordinator }: ProducerIdTerms): Promise<Result<ProducerId, 'no-controller'>> {
     const newerIds = this.#options.quorum.image.nextProducerId - this.#end;
@@ -79,7 +78,7 @@ export class ProducerIdManager {
     const { brokerId, brokerEpoch, quorum, clock, requestId } = this.#options;
     // The ids of a new cluster begin at the current time in milliseconds. If a new cluster replaces an earlier cluster
     // at the same address, running producers keep their ids from the earlier cluster. These ids are lower than all ids
-    // of the new cluster, so the new cluster assigns them to no other producer.
+    // of the new cluster, so the new cluster never assigns them to another producer.
     const firstIdMin = Math.max(0, Math.floor(clock.wallMs()));
     const command = { type: 'allocate-producer-ids', brokerId, brokerEpoch, firstIdMin } as const;
     const reply = await quorum.request({ requestId: requestId(), command }, requestWaitMs);

@@ -48,15 +48,15 @@ function logRecovery(eventLog: EventLog, { key, log: { report, logEndOffset } }:
 }
 
 /**
- * Maximum number of partitions whose messages wait until the replica is open. Above this limit, the broker drops the
- * messages of the partition that has waited longest, because its replica may never open.
+ * Maximum number of partitions for which the broker keeps messages until the replica is open. Some replicas may never
+ * open. Above this limit, the broker therefore drops the messages of the partition that has waited longest.
  */
 const partitionsMax = 10_000;
 
 /**
- * Keeps the latest message of each peer for replicas whose logs are not open yet. If the broker dropped these messages,
- * the peers would repeat them only after a timeout. This timeout would delay the first write to a new topic, and all
- * writes after a restart.
+ * Keeps the latest message from each peer while the log of a replica is not open yet. If the broker dropped these
+ * messages, the peers would repeat them only after a timeout. This timeout would delay the first write to a new topic,
+ * and all writes after a restart.
  */
 class EarlyMessages {
   readonly #byPartition = new Map<string, Map<BrokerId, PartitionMessage>>();
@@ -116,7 +116,7 @@ export interface ReplicaManagerOptions {
 interface HostedReplica extends ReplicaLogId {
   driver: ReplicaDriver | undefined;
   /**
-   * Operation on the log that is running now; otherwise undefined. When the operation ends, the manager applies the
+   * The running operation on the log, or undefined if none is running. When the operation ends, the manager applies the
    * newest metadata.
    */
   operation: Promise<void> | undefined;
@@ -188,7 +188,7 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
       if (found !== undefined) manager.#addReplica(found);
     }
     // The manager subscribes to metadata changes only after it has found all log folders. Otherwise, the manager could
-    // create a new log for a replica while the folder with the earlier log of the replica still exists.
+    // create a second log for a replica that still has an old log folder.
     manager.#unsubscribe = quorum.onChange((delta) => manager.#onChange(delta));
     manager.#updateAll(quorum.image);
     manager.#scheduleMaintenance(firstMaintenanceMs);
@@ -389,8 +389,8 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
   }
 
   /**
-   * Removes the log of a replica that the metadata no longer contains (P20). Throws an error if the log is newer than
-   * the metadata, because the quorum may have been restored from an old backup.
+   * Removes the log of a replica that is no longer in the metadata (P20). Throws an error if the log is newer than the
+   * metadata. This can happen after the quorum was restored from an old backup.
    */
   async #remove(replica: HostedReplica, { revision }: MetadataImage): Promise<void> {
     const { key, placedAt, driver } = replica;
@@ -432,8 +432,8 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
   }
 
   /**
-   * Closes a log after a write has failed because the disk is full, and opens it again when the disk has free space. No
-   * data is lost.
+   * Closes a log after a write has failed on a full disk. The log is opened again when the disk has free space. No data
+   * is lost.
    */
   #closeFullLog(replica: HostedReplica, driver: ReplicaDriver): void {
     if (replica.operation !== undefined) return;

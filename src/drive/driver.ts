@@ -61,12 +61,13 @@ export interface DriverLimits {
    */
   readonly eventsWaitingMax: number;
   /**
-   * Maximum number of running and waiting effects, in all queues together. At this limit, newly submitted events wait
-   * until an effect has ended. The core still gets the results of effects, and may return new effects for these
-   * results. The driver therefore accepts up to twice this number of effects; more effects are a bug of the core.
+   * Limit for the number of running and waiting effects, in all queues together. At this limit, newly submitted events
+   * wait until an effect has ended. The core still gets the results of effects, and may return new effects for these
+   * results. The driver therefore accepts up to twice this number of effects; more than that indicates a bug in the
+   * core.
    */
   readonly effectsInFlightMax: number;
-  /** Maximum number of steps that the driver runs before other work of the process can run. */
+  /** Maximum number of steps before the driver yields to the event loop. */
   readonly stepsPerTurnMax: number;
 }
 
@@ -108,7 +109,9 @@ export class Driver<Event extends object, Effect extends object> {
   readonly #submitted: RingQueue<Event>;
   readonly #results: RingQueue<Event>;
   readonly #lanes = new Map<string, Lane<Effect>>();
-  /** Effects that the core returned in the last step. The effects from position `#effectAt` on have not started. */
+  /**
+   * Effects that the core returned in the last step. The effects at position `#effectAt` and later have not started.
+   */
   #effects: readonly Effect[] = [];
   #effectAt = 0;
   #effectsRunning = 0;
@@ -182,8 +185,8 @@ export class Driver<Event extends object, Effect extends object> {
   }
 
   /**
-   * Returns the next event for the core. Results of effects come before submitted events, because results free
-   * resources of the core.
+   * Returns the next event for the core. Results of effects have priority over submitted events, because they let the
+   * core release resources.
    */
   #nextEvent(): Event | undefined {
     const result = this.#results.shift();
@@ -201,8 +204,8 @@ export class Driver<Event extends object, Effect extends object> {
   }
 
   /**
-   * Starts the effects of the last step, up to a barrier that must wait. The method returns true if all effects have
-   * started.
+   * Starts the effects of the last step, but stops at a barrier that must wait. The method returns true if all effects
+   * have started.
    */
   #startEffects(): boolean {
     while (this.#effectAt < this.#effects.length) {
@@ -286,7 +289,7 @@ export class Driver<Event extends object, Effect extends object> {
     this.#busy = true;
     try {
       this.#addResult(event);
-      // If a barrier was running, the ended effect is this barrier, because no other effect runs during a barrier.
+      // No other effect runs during a barrier. So if a barrier was running, it has now ended.
       this.#barrierRunning = false;
       if (lane !== undefined) this.#continueLane(lane);
     } catch (fault) {

@@ -56,8 +56,8 @@ export interface NodeBroker {
   /** The partitions on this broker; undefined until the broker is registered and has opened its logs. */
   readonly partitions: BrokerPartitions | undefined;
   /**
-   * Tries to transfer the leadership of all partitions to other brokers for at most `controlledShutdownMsMax`, and then
-   * stops the broker.
+   * Tries to transfer all leaderships to other brokers, and then stops the broker. The transfer takes at most
+   * `controlledShutdownMsMax`.
    */
   stop(): Promise<void>;
 }
@@ -75,10 +75,7 @@ interface BrokerPartitions {
   readonly catchUpRate: () => CatchUpRate;
   /** Returns undefined before the first check of the disk. */
   storageReport(): StorageReport | undefined;
-  /**
-   * Writes the metrics of the broker. If `forEach` is true, the method also writes the metrics of each single
-   * partition.
-   */
+  /** Writes the metrics of the broker. If `forEach` is true, the method also writes the metrics of each partition. */
   writeMetrics(page: MetricsPage, forEach: boolean): void;
   stop(): Promise<void>;
 }
@@ -126,7 +123,7 @@ export async function startBroker(start: BrokerStart): Promise<NodeBroker> {
     registration: {
       brokerId: brokerId(nodeId),
       clusterId,
-      // The new id shows the controller that the broker has restarted. The controller then ends all leaderships that
+      // The new id tells the controller that the broker has restarted. The controller then ends all leaderships that
       // the broker had before the restart (M3).
       incarnation: incarnationId(requestId()),
       directories: [directory.directoryId],

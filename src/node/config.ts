@@ -1,4 +1,4 @@
-/** The configuration of a node with its rules, and the interfaces through which a node uses its machine. */
+/** The configuration of a node, its validation rules, and the interfaces through which a node uses its machine. */
 import { hostAndPort, isEveryAddress, isLoopback } from '../base/endpoint.ts';
 import type { Identity, NodeRole } from '../base/identity.ts';
 import type { NodeId, VoterId } from '../base/ids.ts';
@@ -67,44 +67,43 @@ export interface NodeConfig {
   readonly peerListen: string;
   /** Endpoint for monitoring, the web console and JSON; undefined if the node has no HTTP endpoint. */
   readonly httpListen: string | undefined;
-  /**
-   * If true, clients can make changes through the HTTP endpoint. On loopback addresses, clients can always make
-   * changes.
-   */
+  /** If true, clients can make changes through the HTTP endpoint. On loopback addresses, changes are always allowed. */
   readonly httpChangesAllowed?: boolean;
   /** Endpoint to which clients and other nodes connect; undefined if it is equal to `apiListen`. */
   readonly apiAdvertised: string | undefined;
   readonly peerAdvertised: string | undefined;
-  /** Endpoint for Kafka clients; undefined if the node has no Kafka listener. Requires the role broker. */
+  /**
+   * Endpoint for Kafka clients; undefined if the node has no Kafka listener. A Kafka listener requires the broker role.
+   */
   readonly kafkaListen?: string | undefined;
   /**
-   * If another program uses the port of `kafkaListen`, the node tries the next higher ports. This is the maximum number
-   * of tried ports; the default is 1.
+   * If another program uses the port of `kafkaListen`, the node tries the next higher ports. This field limits how many
+   * ports the node tries; the default is 1.
    */
   readonly kafkaPortsMax?: number;
   /** Endpoint to which Kafka clients connect; undefined if it is equal to `kafkaListen`. */
   readonly kafkaAdvertised?: string | undefined;
   /**
-   * Addresses of voters. A voter needs the addresses of all initial voters of the cluster, including its own, or an
-   * empty list if it is the only voter. An observer needs the address of at least one voter.
+   * Addresses of voters. A voter needs the addresses of all initial voters of the cluster, including its own. If it is
+   * the only voter, the list can be empty. An observer needs the address of at least one voter.
    */
   readonly voters: readonly VoterAddress[];
   readonly electionTiming: ElectionTiming;
   /** Rack of the broker. The controller places the replicas of a partition in different racks. */
   readonly rack: string | undefined;
   /**
-   * Maximum bytes per second that the broker sends to all replicas that are not in sync. If this transfer delays
+   * Maximum total rate, in bytes per second, at which the broker sends to out-of-sync replicas. If this transfer delays
    * producers, the broker reduces the rate.
    */
   readonly catchUpBytesPerSecond: number;
   readonly maintenanceRates: MaintenanceRates;
   /** The broker rejects new records if the disk has less free space than this value. */
   readonly diskReserveBytes: number;
-  /** Limits for partitions. Only simulations set these, because a simulation reaches small limits faster. */
+  /** Limits for partitions. Only simulations set this field: small limits are reached sooner. */
   readonly partitionLimits?: Partial<PartitionLimits>;
   /**
-   * If true, the node creates a missing topic when a client first uses it. This setting applies only while the config
-   * `auto.create.topics.enable` is not set.
+   * If true, the node creates a missing topic when a client first uses it. If the config `auto.create.topics.enable` is
+   * set, it overrides this setting.
    */
   readonly topicsOnFirstUse: boolean | undefined;
   readonly messageBytesMax: number;
@@ -117,12 +116,12 @@ export interface NodeConfig {
   /** Folder with the certificates of the node; undefined if the listeners have no TLS. */
   readonly securityPath?: string | undefined;
   /**
-   * If true, listeners with TLS also accept clients without TLS. This is necessary only while a running cluster changes
-   * to TLS.
+   * If true, listeners with TLS also accept clients without TLS. This is necessary only while a running cluster
+   * migrates to TLS.
    */
   readonly plaintextAllowed?: boolean;
   readonly tokens?: TokenSettings;
-  /** Allows listeners that other machines can reach, although connections are neither encrypted nor authenticated. */
+  /** If true, listeners may be reachable from other machines even without encryption and authentication. */
   readonly insecureNetworkAllowed: boolean;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Accepts streams before the code that handles them is loaded. A node needs most of its start time to load code, so it
- * loads the code for Kafka clients only when the first of them connects.
+ * Accepts streams before the code that handles them is loaded. A node spends most of its startup time loading code, so
+ * it loads the Kafka code only when the first Kafka client connects.
  */
 import { EarlyEvents } from '../api/server/early-events.ts';
 import { statusOf } from '../base/status.ts';
@@ -11,8 +11,8 @@ const messagesWaitingMax = 16_384;
 const tooManyMessages = statusOf('resource-exhausted', `more than ${messagesWaitingMax} messages wait for the handler`);
 
 /**
- * Calls `load` when the first stream opens. Events of a stream wait until the code is loaded. `onFault` gets the error
- * if `load` fails, or if a handler fails while it processes the waiting events.
+ * Calls `load` when the first stream opens. Stream events are queued until the code is loaded. `onFault` gets the error
+ * if `load` fails, or if a handler fails while it processes the queued events.
  */
 export function acceptLater(load: () => Promise<StreamAcceptor>, onFault: (fault: unknown) => void): StreamAcceptor {
   let accept: StreamAcceptor | undefined;

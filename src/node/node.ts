@@ -1,6 +1,6 @@
 /**
  * Starts the parts of a node in order, and stops the parts in the opposite order. The API listener starts first. If
- * another program uses its port, the start therefore fails before the node writes any data.
+ * another program uses the API port, startup therefore fails before the node writes any data.
  */
 import { countAllPartitions, machineFindings } from '../api/cluster/health-findings.ts';
 import { LeaderClient } from '../api/log/leader-client.ts';
@@ -58,9 +58,9 @@ export interface NodeQuorum {
   readonly metadata: MetadataQuorum | undefined;
   /** Sends requests to the leader of the quorum; undefined on an observer. */
   readonly client: QuorumClient | undefined;
-  /** Returns the voters and the leader of the quorum, or undefined until another node has responded. */
+  /** Returns the voters and the leader of the quorum. The result is undefined until another node has responded. */
   describe(): QuorumDescription | undefined;
-  /** Resolves when the node knows its cluster. Only nodes with the role broker need this function. */
+  /** Resolves when the node knows its cluster. Only nodes with the broker role need this function. */
   brokerAccess?(): Promise<BrokerQuorumAccess>;
   stop(): Promise<void>;
 }
@@ -74,7 +74,7 @@ interface BrokerQuorumAccess {
 export interface NodeStart {
   /**
    * Accepts Kafka clients. If this function is missing, the node loads `kafka/connection.ts` when the first client
-   * connects. Simulations pass the function, because the node would need real time to load the file.
+   * connects. Simulations pass the function, because loading the file takes real time instead of simulated time.
    */
   readonly acceptKafka?: typeof acceptKafkaClients;
   readonly ports: NodePorts;
@@ -86,7 +86,7 @@ export interface NodeStart {
   readonly onFatal: (fault: unknown) => void;
   /** Starts the voter or the observer. The port for other nodes (`peer.listen`) serves `peerMethods`. */
   readonly startQuorum: (apiEndpoint: string, peerMethods: ReadonlyMap<string, StreamAcceptor>) => Promise<NodeQuorum>;
-  /** Starts the broker. Only nodes with the role broker need this function. */
+  /** Starts the broker. Only nodes with the broker role need this function. */
   readonly startBroker?: (context: Pick<BrokerStart, 'clusterId' | 'quorum' | 'endpoints'>) => Promise<NodeBroker>;
 }
 
@@ -97,7 +97,7 @@ export interface RunningNode {
   readonly kafkaEndpoint: string | undefined;
   readonly isServing: boolean;
   /**
-   * The methods of the API port, which check the login and the permissions of each client. The keys have the form
+   * The methods of the API port. They check the login and the permissions of each client. The keys have the form
    * `package.Service/Method`.
    */
   readonly clientMethods: ReadonlyMap<string, StreamAcceptor>;
@@ -150,7 +150,7 @@ class Node implements RunningNode {
   #starting: Promise<NodeBroker> | undefined;
   #broker: NodeBroker | undefined;
   #isStopping = false;
-  /** True after the node has read the newest passwords and ACLs once since its start. */
+  /** True if the node has read the newest passwords and ACLs at least once after its start. */
   #hasNewestAccess = false;
 
   constructor(start: NodeStart) {
@@ -264,8 +264,8 @@ class Node implements RunningNode {
   }
 
   /**
-   * Rejects the calls of users until the node has read the newest metadata. When the node starts, the metadata on its
-   * disk can be old, and can contain passwords and ACLs that were deleted in the meantime.
+   * Rejects the calls of users until the node has read the newest metadata. At startup, the metadata on the disk can be
+   * old. It can contain passwords and ACLs that were deleted while the node was down.
    */
   #refuseUsersAtStart(accept: StreamAcceptor): StreamAcceptor {
     return (incoming, stream) => {
@@ -311,7 +311,7 @@ class Node implements RunningNode {
 
   /**
    * The listener for other nodes opens before the broker is registered. The node therefore looks up a method of the
-   * broker only when a call arrives.
+   * broker only at the moment when a call arrives.
    */
   #peerMethods(): ReadonlyMap<string, StreamAcceptor> {
     const acceptLater =
@@ -325,8 +325,8 @@ class Node implements RunningNode {
     const isBroker = this.#start.config.roles.includes('broker');
     const methods = [replicateMethod, readBatchesMethod, checkTransactionMethod, applyOutcomeMethod];
     const ownMethods = (isBroker ? methods : []).map((method) => [method, acceptLater(method)] as const);
-    // A node with certificates forwards client requests to the port for nodes (`peer.listen`) of another node, even if
-    // the other node has no certificates yet. This port therefore always serves the public API.
+    // A node with certificates forwards client requests to another node's peer port (`peer.listen`), even if that node
+    // has no certificates yet. The peer port therefore always serves the public API.
     const forwarded = [...this.#apiMethods].filter(([method]) => method.startsWith('odradek.v1.'));
     return new Map([...ownMethods, ...forwarded]);
   }
@@ -472,8 +472,8 @@ class Node implements RunningNode {
 }
 
 /**
- * Rejects calls with the certificate of a node, so that a stolen node certificate gives no access to the API port.
- * Nodes call each other only at the port for nodes (`peer.listen`).
+ * Rejects callers that present a node certificate, so that a stolen node certificate gives no access to the API port.
+ * Nodes call each other only on the peer port (`peer.listen`).
  */
 function refuseNodes(methods: ReadonlyMap<string, StreamAcceptor>): ReadonlyMap<string, StreamAcceptor> {
   const refusing =
@@ -492,7 +492,7 @@ function writeQuorumMetrics(page: MetricsPage, quorum: QuorumDescription, isVote
   page.write('odradek_raft_commit_index', {}, commitIndex);
   page.write('odradek_raft_last_index', {}, lastIndex);
   page.write('odradek_raft_is_leader', {}, isVoter && leaderId === voterId);
-  // Only voters export the metric for the lag of voters, because an observer does not know the current lag.
+  // Only voters export the voter lag metric, because an observer does not know the current lag.
   if (!isVoter) return;
   for (const { voterId: voter, matchedIndex } of voters)
     if (matchedIndex !== undefined) page.write('odradek_raft_voter_lag_entries', { voter }, lastIndex - matchedIndex);

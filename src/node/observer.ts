@@ -1,5 +1,5 @@
 /**
- * The access to the quorum on a node that is not a voter. The node finds the voters and follows their metadata log.
+ * Gives a node that is not a voter access to the quorum. The node finds the voters and follows their metadata log.
  */
 import type { StreamAcceptor } from '../ports/stream.ts';
 import { MetadataObserver } from '../quorum/observer.ts';

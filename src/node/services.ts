@@ -1,5 +1,5 @@
 /**
- * The gRPC services of a node, and the errors while the node cannot handle a request.
+ * The gRPC services of a node, and the errors that they return while the node cannot handle requests.
  */
 import { nodeMethods } from '../api/cluster/node-methods.ts';
 import { clusterService, clusterServiceName } from '../api/cluster/service.ts';
@@ -34,7 +34,7 @@ import type { QuorumDescription } from '../quorum/client.ts';
 import type { HealthFinding } from '../wire/api/cluster.ts';
 import type { ServerInfo } from '../wire/api/metadata.ts';
 
-/** A start takes less than a second, so clients can retry soon. */
+/** A node starts in less than a second, so clients can retry soon. */
 export const nodeStarting: ApiProblem = {
   error: 'node-starting',
   message: 'this node is starting; retry',
@@ -46,7 +46,7 @@ export const nodeStopping: ApiProblem = {
   message: 'this node is stopping; call another node of the cluster',
 };
 
-/** The error of a voter whose cluster does not exist yet, and of a broker that has not found a voter. */
+/** A voter returns this error while its cluster does not exist yet. A broker returns it until it has found a voter. */
 export const clusterUnknown: ApiProblem = {
   error: 'node-starting',
   message:
@@ -62,8 +62,8 @@ export function notAVoter(quorum: QuorumDescription | undefined): ApiProblem {
 }
 
 /**
- * The error while the broker is not registered. The broker cannot register while the cluster does not exist, or while
- * the controller does not respond.
+ * The broker returns this error until it is registered. It can register only when the cluster exists and the controller
+ * responds.
  */
 export const brokerStarting: ApiProblem = {
   error: 'node-starting',

@@ -1,5 +1,5 @@
 /**
- * Starts the voter of a node with the configuration of the node.
+ * Starts the voter from the node configuration.
  */
 import { assert } from '../base/assert.ts';
 import { voterId } from '../base/ids.ts';

@@ -1,7 +1,7 @@
 /**
  * The driver of the bootstrap core (`raft/bootstrap.ts`), which creates a new cluster. This file also contains the
  * functions that read and write the first voter set in the data folder of a voter. The cluster id is the hash of the
- * first voter set, so the voter detects a damaged file.
+ * first voter set, so the voter can detect damage to the stored voter set.
  */
 import { assertUnreachable, FaultError } from '../base/assert.ts';
 import { mayActAs } from '../base/identity.ts';
@@ -58,7 +58,7 @@ export async function readFoundingFile(options: FoundingFileOptions): Promise<Fo
   return checked.value;
 }
 
-/** The promise resolves when the first voter set is durable and the directory belongs to its cluster. */
+/** The promise resolves when the first voter set is durable and the directory belongs to the cluster of this set. */
 export async function writeFoundingFile(options: FoundingFileOptions, founding: FoundingSet): Promise<void> {
   const { disk, directory, codec } = options;
   await replaceFiles(disk, directory.folder, [{ name: fileName, ownedBytes: codec.encode(founding) }]);
@@ -92,14 +92,14 @@ export interface BootstrapDriverOptions {
 export const bootstrapRetryMs = 50;
 const introduceTimeoutMs = 1000;
 /**
- * If voters are still missing after this time, the driver logs a warning. Voters that start at the same time create the
- * cluster before this time has passed, so they cause no warning.
+ * If voters are still missing after this time, the driver logs a warning. Voters that start together need less time to
+ * create the cluster, so they cause no warning.
  */
 const reportMissingAfterMs = 3000;
 
 /**
- * Creates a cluster together with the other configured voters. Until this voter stops, the driver answers each
- * `IntroduceRequest` of another voter, even after this voter has joined a cluster.
+ * Creates a cluster together with the other configured voters. The driver answers every `IntroduceRequest`, even after
+ * this voter has joined a cluster.
  */
 export class BootstrapDriver {
   readonly #options: BootstrapDriverOptions;

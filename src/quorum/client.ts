@@ -1,4 +1,7 @@
-/** The interface of the quorum for the gRPC services, and the description of the quorum that the command line shows. */
+/**
+ * The interface through which the gRPC services use the quorum. This file also defines the quorum description, which
+ * the command line shows.
+ */
 import type { ClusterId, DirectoryId, VoterId } from '../base/ids.ts';
 import type { LogIndex, Term } from '../base/positions.ts';
 import type { LeaderRefusal, LeaderReply, LeaderRequest } from '../raft/leader-request.ts';

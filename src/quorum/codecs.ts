@@ -19,7 +19,7 @@ export interface QuorumCodecs {
   // Codecs for messages between voters:
   readonly frame: Codec<PeerFrame>;
   /**
-   * `undefined` stands for an acknowledgement without a Raft message. The acknowledgement shows the sender that the
+   * `undefined` stands for an acknowledgement without a Raft message. The acknowledgement tells the sender that the
    * stream still works.
    */
   readonly reply: Codec<RaftMessage | undefined>;

@@ -41,8 +41,8 @@ export class CommittedLog {
   }
 
   /**
-   * Returns the committed entries from the index `from` on, up to `bytesMax` bytes. The list is empty if the log does
-   * not contain these entries yet.
+   * Returns the committed entries that start at the index `from`, up to `bytesMax` bytes. The list is empty if the log
+   * does not contain these entries yet.
    */
   async read(from: LogIndex, bytesMax: number): Promise<Result<readonly Entry[], CompactedAway>> {
     const to = this.lastIndex;
@@ -53,8 +53,7 @@ export class CommittedLog {
   }
 
   /**
-   * Returns the latest snapshot, or undefined if no snapshot exists, or if a newer snapshot replaced it during the
-   * read.
+   * Returns the latest snapshot. Returns undefined if there is none, or if the snapshot was replaced during the read.
    */
   async readSnapshot(): Promise<{ readonly lastIndex: LogIndex; readonly content: Uint8Array } | undefined> {
     const { snapshot } = this.#store;

@@ -1,5 +1,5 @@
 /**
- * The service of a voter for nodes without a vote: commands, heartbeats, the description of the quorum, and the
+ * The service that a voter offers to non-voting nodes: commands, heartbeats, the description of the quorum, and the
  * metadata log. Every voter sends the committed entries from its own log.
  */
 import type { Identity } from '../base/identity.ts';
@@ -26,8 +26,8 @@ type Handle = (ownedRequest: Uint8Array, sender: IncomingStream) => Promise<Resu
 
 /**
  * Answers the requests of a stream in order. The number of pending requests is limited, because each request uses
- * flow-control credit until its response is sent. If a request fails, the voter closes the stream with the error. The
- * sender then does not know the outcome of the requests after the failed request.
+ * flow-control credit until its response is sent. If a request fails, the voter closes the stream with the error. In
+ * that case, the sender does not know the outcome of the later requests.
  */
 export function acceptInOrder(handle: Handle, onFault: (fault: unknown) => void): StreamAcceptor {
   return (incoming, stream) => new OrderedStream(stream, (request) => handle(request, incoming), onFault);
@@ -251,8 +251,7 @@ class ObserverStream implements StreamHandlers {
 
   async #readSnapshot(records: CommittedLog): Promise<void> {
     const snapshot = await records.readSnapshot();
-    // If a newer snapshot has replaced the snapshot during the read, the method sends nothing. The next call of the
-    // method reads the newer snapshot.
+    // If the snapshot was replaced during the read, the method sends nothing. The next call reads the newer snapshot.
     if (snapshot === undefined || snapshot.lastIndex < this.#next) return;
     for (let at = 0; at < snapshot.content.length; at += pieceBytesMax)
       this.#pieces.push(snapshot.content.subarray(at, at + pieceBytesMax));

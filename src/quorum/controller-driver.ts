@@ -46,8 +46,8 @@ interface ControllerDriverOptions {
 export const brokerSessionMsDefault = 1500;
 
 /**
- * The controller gets a tick at least at this interval. If it gets no event for two intervals, it assumes that its
- * process was paused.
+ * Maximum interval between two ticks of the controller. If the controller gets no event for two intervals, it assumes
+ * that its process was paused.
  */
 const tickMsMax = 250;
 /** Delay before the next attempt to fence a broker whose session has ended. */
@@ -57,8 +57,8 @@ const pendingMax = 8192;
 /** While the log writes one batch, the controller can send the next batch to the log. */
 const proposedMax = 2;
 /**
- * The event queue has more space than `pendingMax` requests can use. The queue is therefore never full when the driver
- * must report that this voter has lost its leadership.
+ * The event queue has room for more than `pendingMax` requests. The event that reports a loss of leadership therefore
+ * always fits.
  */
 const limits: DriverLimits = { ...driverLimitsDefault, eventsWaitingMax: 16_384, effectsInFlightMax: 4 * pendingMax };
 
@@ -208,12 +208,12 @@ export class ControllerDriver implements LeaderOnlyService {
   }
 
   /**
-   * Calls a simple method of the broker, to find out whether the port of the broker is open. Any response shows that
-   * the port is open, even an error.
+   * Calls a simple method of the broker, to find out whether the port of the broker is open. Any response, even an
+   * error, shows that the port is open.
    */
   async #checkPort({ brokerId, brokerEpoch, endpoint }: PortCheck): Promise<ControllerEvent> {
     const result = { type: 'port-checked', brokerId, brokerEpoch } as const;
-    // A broker can register an invalid endpoint, which does not prove that the broker has stopped.
+    // A broker can register an invalid endpoint. An invalid endpoint does not prove that the broker has stopped.
     if (!isDialable(endpoint)) return { ...result, isClosed: false };
     const { network, eventLog } = this.#options;
     const channel = network.channel(endpoint);

@@ -1,7 +1,8 @@
 /**
  * Sends requests to the leader of the quorum: to this voter if it leads, and otherwise to another voter. If the outcome
- * of a command is unknown, the client sends the command again, because the controller executes each request id only
- * once. If the outcome of a voter change or a leadership transfer is unknown, the client does not repeat the request.
+ * of a command is unknown, the client sends the command again. This is safe, because the controller executes each
+ * request id only once. If the outcome of a voter change or a leadership transfer is unknown, the client does not
+ * repeat the request.
  */
 import type { ClusterId, VoterId } from '../base/ids.ts';
 import { ok, refused, type Result } from '../base/result.ts';
@@ -28,8 +29,8 @@ export interface LeaderClientOptions {
 /** Delay between two attempts while the quorum has no leader. */
 const retryMs = 50;
 /**
- * If the quorum has no leader for this time, a linearizable read fails. The limit is short, so that the client still
- * has time to repeat the read with the consistency `local`.
+ * A linearizable read fails if the quorum stays without a leader for this long. The limit is short, so that the client
+ * still has time to repeat the read with the consistency `local`.
  */
 const leaderlessReadMsMax = 2_000;
 
@@ -110,8 +111,8 @@ export class LeaderClient {
   }
 
   /**
-   * Waits for the response of the leader. If another voter becomes the leader first, the promise resolves with
-   * undefined, because a failed leader may never respond.
+   * Waits for the response of the leader. A failed leader may never respond, so the promise resolves with undefined if
+   * the leader changes first.
    */
   #whileLeading<Response>(leader: VoterId, response: Promise<Response>): Promise<Response | undefined> {
     return new Promise((resolve) => {
@@ -131,8 +132,8 @@ export class LeaderClient {
 }
 
 /**
- * Returns the reply to a request that was sent several times. The outcome of an earlier attempt is unknown, and this
- * attempt may still take effect, so the outcome of the request is unknown even if the last attempt was refused.
+ * Returns the reply to a request after an earlier attempt had an unknown outcome. That attempt may still take effect.
+ * Unless the last attempt succeeded, the outcome of the request is therefore unknown, even after a refusal.
  */
 function withUnknownOutcome(reply: LeaderReply): LeaderReply {
   return reply.type === 'done' ? { ...reply, followsUnknownOutcome: true } : outcomeUnknown;
@@ -177,7 +178,7 @@ export async function requestController(
   if (own.type === 'not-served' && own.problem.type === 'not-leader') return forward(access, call, waitMs);
   if (own.type !== 'outcome-unknown') return own;
   // This voter lost its leadership while it processed the request, so the outcome is unknown. This voter sends the same
-  // request to the next leader, because the controller executes each request id only once.
+  // request to the next leader. This is safe, because the controller executes each request id only once.
   const outcome = await forward(access, call, endMs - clock.monotonicMs());
   return outcome.type === 'not-served' || isRefusal(outcome) ? own : outcome;
 }
@@ -191,7 +192,7 @@ async function forward(
   if (reply.type === 'refused') return { type: 'not-served', problem: reply.problem };
   if (reply.type === 'outcome-unknown') return reply;
   const decoded = codecs.reply.decode(reply.reply);
-  // The controller may run a newer release, whose reply this release cannot decode.
+  // This node may be unable to decode the reply if the controller runs a newer release.
   if (!decoded.ok) return { type: 'outcome-unknown' };
   return reply.followsUnknownOutcome === true && isRefusal(decoded.value) ? { type: 'outcome-unknown' } : decoded.value;
 }

@@ -1,5 +1,6 @@
 /**
- * The interface of the metadata for services: requests to the controller, and the metadata images of this node.
+ * The interface through which services use the metadata: requests to the controller, and the metadata images of this
+ * node.
  */
 import type { LogIndex } from '../base/positions.ts';
 import { ok, refused, type Result } from '../base/result.ts';
@@ -14,8 +15,8 @@ import type { MetadataStateMachine } from './metadata-state-machine.ts';
 
 export type MetadataReply =
   /**
-   * Every metadata revision from `revision` on contains the change. If the request changed nothing, the response
-   * describes the metadata at `revision`.
+   * The change is visible in the metadata from `revision` on. If the request changed nothing, the response describes
+   * the metadata at `revision`.
    */
   | { readonly type: 'done'; readonly answer: MetadataAnswer; readonly revision: LogIndex }
   /** The controller refused the request, so the request has no effect. */
@@ -32,7 +33,7 @@ export type RevisionProblem =
 export interface MetadataQuorum {
   /** The metadata image of this node. It may be older than the image of the leader. */
   readonly image: MetadataImage;
-  /** Sends a request to the controller. If no controller answers, the method stops its attempts after `waitMs`. */
+  /** Sends a request to the controller. If no controller answers, the method stops retrying after `waitMs`. */
   request(request: MetadataRequest, waitMs: number): Promise<MetadataReply>;
   waitUntilRevision(revision: LogIndex, waitMs: number): Promise<Result<MetadataImage, RevisionProblem>>;
   /** Returns a revision that contains all changes that were acknowledged before this call. */
@@ -151,7 +152,7 @@ export class VoterMetadata implements MetadataQuorum {
 
 export function replyOf(outcome: ControlOutcome): MetadataReply {
   if (outcome.type === 'decided') return { ...outcome.outcome, revision: outcome.revision };
-  // A controller that answers a metadata request with a reply to a heartbeat runs an incompatible release, so the
-  // outcome of the request is unknown.
+  // If the controller answers a metadata request with a heartbeat reply, it runs an incompatible release. The outcome
+  // of the request is unknown.
   return outcome.type === 'heard' ? { type: 'outcome-unknown' } : outcome;
 }

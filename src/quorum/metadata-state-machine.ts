@@ -75,7 +75,10 @@ export class MetadataStateMachine implements QuorumStateMachine {
     for (const listener of this.#listeners) listener(delta);
   }
 
-  /** A node that does not support a feature level would build a different image, so it stops. */
+  /**
+   * A node stops if it does not support a feature level. Otherwise, its image would differ from the images of other
+   * nodes.
+   */
   #checkFeatures({ features }: MetadataImage): void {
     for (const [name, level] of features.entries()) {
       const range = rangeOf(this.#features, name);

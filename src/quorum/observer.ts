@@ -57,16 +57,16 @@ const commandsPerMessageMax = 256;
 /** Maximum size of a message that contains several commands. A command that is larger than this limit is sent alone. */
 const sharedMessageBytesMax = 1024 * 1024;
 /**
- * Maximum number of messages without a reply. At this limit, new commands wait, and are sent together when a reply
+ * Maximum number of messages without a reply. At this limit, new commands wait. They are sent together when a reply
  * arrives.
  */
 const messagesInFlightMax = 16;
 
 /**
- * Sends commands to one voter. All commands of one turn of the event loop are sent in one message, because a separate
- * call for each command would need more processor time than the command itself. When the stream ends, the outcome of
- * all commands without a reply is unknown. A voter that has lost power does not close the stream, so the observer
- * resets the stream if no reply arrives in time.
+ * Sends commands to one voter. All commands from the same turn of the event loop are sent in one message. A separate
+ * call for each command would need more processor time than the command itself. When the stream ends, every unanswered
+ * command has an unknown outcome. A voter that has lost power does not close the stream, so the observer resets the
+ * stream if no reply arrives in time.
  */
 export class CommandStream {
   readonly #options: CommandStreamOptions;
@@ -267,8 +267,8 @@ export class MetadataObserver implements MetadataQuorum {
       reply = replyOf(await this.#withDeadline(attemptMs, this.#commandsTo(channel).request(request)));
       const isDecided = reply.type === 'done' || reply.type === 'refused';
       isUnknown ||= reply.type === 'outcome-unknown';
-      // The outcome of an earlier attempt is unknown, and this attempt may still take effect. The result is therefore
-      // unknown, even if the last attempt was refused.
+      // An earlier attempt has an unknown outcome and may still take effect. The result is therefore unknown, even if
+      // the last attempt was refused.
       if (isUnknown && reply.type !== 'done') reply = { type: 'outcome-unknown' };
       return isDecided;
     });
@@ -304,8 +304,8 @@ export class MetadataObserver implements MetadataQuorum {
   }
 
   /**
-   * Returns the stream for commands to this voter. The observer does not close the streams to the voters that it used
-   * before, because they may still reply to earlier commands.
+   * Returns the stream for commands to this voter. The streams to other voters stay open, because those voters may
+   * still reply to earlier commands.
    */
   #commandsTo(channel: Channel): CommandStream {
     const known = this.#commands.get(channel);

@@ -1,6 +1,6 @@
 /**
- * Access to the port that this node opens for other nodes: which roles a node needs to call a service, and which
- * commands it can send.
+ * Access control for the port that serves other nodes. This file defines the roles that each service requires, and the
+ * commands that each node may send.
  *
  * A voter can write any metadata when it leads the quorum, so the commands of a voter are not restricted. A node
  * without the role `quorum` can send commands about its own broker, and commands that its clients have requested.
@@ -47,8 +47,9 @@ function restricted(method: string, accept: StreamAcceptor): StreamAcceptor {
 }
 
 /**
- * A node with the role `quorum` can send every command. The table lists which other nodes can send a command. `broker`:
- * only the broker whose id is in the command. `user`: every node, because each node forwards the commands of its users.
+ * A node with the role `quorum` can send every command. The table applies to all other nodes. With the value `broker`,
+ * only the broker named in the command can send it. With the value `user`, every node can send it, because each node
+ * forwards the commands of its users.
  */
 const senders: Readonly<Record<MetadataCommand['type'], 'broker' | 'user'>> = {
   'create-topic': 'user',
@@ -76,7 +77,7 @@ export function refuseCommand(identity: Identity | undefined, command: MetadataC
 }
 
 /**
- * Returns an error if the caller cannot send messages of the broker. A voter can send the messages of every broker,
+ * Returns an error if the caller may not send messages for this broker. A voter may send messages for every broker,
  * because voters forward messages to the leader.
  */
 export function refuseBroker(identity: Identity | undefined, broker: NodeId): Status | undefined {

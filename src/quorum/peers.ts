@@ -1,5 +1,5 @@
 /**
- * The connections between voters: to each peer, this voter opens two streams, and one channel for single calls. This
+ * The connections between voters: this voter opens two streams to each peer, and also one channel for unary calls. This
  * voter also accepts the streams that the peers open.
  */
 import { assert } from '../base/assert.ts';
@@ -62,8 +62,8 @@ interface OpenStream {
 /**
  * A stream of messages to another voter (peer). Raft tolerates lost messages better than late messages, so the stream
  * drops messages while the peer is slow or unreachable. If the peer acknowledges no message for `ackTimeoutMs`, this
- * voter opens a new connection. A broken connection can look intact to the sender when the network drops messages in
- * only one direction.
+ * voter opens a new connection. The timeout is needed because the network can drop messages in only one direction, and
+ * such a connection looks intact to the sender.
  */
 class PeerStream {
   readonly #options: PeerStreamOptions;
@@ -144,7 +144,7 @@ class PeerStream {
     if (this.#openStream?.channel !== channel) return;
     const { clock, limits, onLost } = this.#options;
     const nowMs = clock.monotonicMs();
-    // If the stream worked for at least `redialMsMax`, the next delay is `redialMsMin` again.
+    // If the stream worked for at least `redialMsMax`, the delay is reset to `redialMsMin`.
     const lasted = nowMs - this.#openStream.openedMs >= limits.redialMsMax;
     this.#redialMs = lasted ? limits.redialMsMin : Math.min(2 * this.#redialMs, limits.redialMsMax);
     this.#redialAtMs = nowMs + this.#redialMs;
@@ -190,8 +190,8 @@ export interface PeerSender {
  */
 const refusedPeersMax = 64;
 /**
- * A peer opens two streams. After a reconnect, its two old streams may still count as open until this voter detects
- * that they are lost.
+ * A peer opens two streams. After a reconnect, its two old streams also count, until this voter detects that they are
+ * broken.
  */
 const streamsPerVoterMax = 4;
 /**
@@ -209,8 +209,8 @@ interface AcceptedStreamState {
 
 /**
  * Accepts the streams of other voters. The first message of a stream (hello) identifies the sender and the intended
- * receiver. If the receiver is another cluster, voter or directory, the acceptor closes the stream with an error, and
- * writes a message to the event log.
+ * receiver. If the hello is addressed to another cluster, voter or directory, the acceptor closes the stream with an
+ * error and writes a message to the event log.
  */
 export class PeerAcceptor {
   readonly #options: PeerAcceptorOptions;
@@ -313,7 +313,7 @@ export class PeerAcceptor {
 
   /**
    * If the peer has more than `streamsPerVoterMax` open streams, the method closes the oldest streams. The peer no
-   * longer uses these streams, but this voter has not detected their loss yet.
+   * longer uses these streams, although they still look open to this voter.
    */
   #closeOldest({ from }: PeerHello): void {
     const earlier = [...this.#open].filter(([, { hello }]) => hello.from === from).map(([stream]) => stream);
@@ -324,8 +324,8 @@ export class PeerAcceptor {
   }
 
   #refuse(stream: AcceptedStream, incoming: IncomingStream, why: string): void {
-    // The acceptor reports a refusal only once per host. A report per host and port would reach the limit soon, because
-    // each attempt of a peer uses another port.
+    // The acceptor reports a refusal only once per host. It ignores the port, because a peer uses a different port for
+    // each attempt. Otherwise, the number of reports would soon reach its limit.
     const host = incoming.peer.slice(0, incoming.peer.lastIndexOf(':'));
     this.#reportOnce(`${host} unreadable`, { peer: incoming.peer, why });
     stream.close(statusOf('invalid-argument', `invalid stream between voters: ${why}`));
@@ -378,8 +378,7 @@ interface PeerStreams {
 }
 
 /**
- * After a peer was removed, the channel for calls to this peer stays open for this time, so that responses can still
- * arrive.
+ * How long the channel for calls stays open after its peer was removed. During this time, responses can still arrive.
  */
 const requestDrainMs = 5000;
 
@@ -437,7 +436,7 @@ export class PeerConnections {
   }
 
   /**
-   * Closes the channel to a removed peer after a delay. If the peer is a leader that has removed itself, its response
+   * Closes the channel to a removed peer after a delay. The peer may be a leader that has removed itself. Its response
    * to the removal request may still arrive on this channel.
    */
   #closeLater(calls: Channel | undefined): void {

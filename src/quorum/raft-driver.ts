@@ -1,8 +1,8 @@
 /**
  * The driver of the Raft core: passes events to it, performs its effects, and answers the requests of this node.
  *
- * All effects that depend on the state machine run one after the other, so a reply never precedes the `apply` of its
- * entry.
+ * All effects that depend on the state machine run one after the other, so a reply is never sent before its entry is
+ * applied.
  */
 import { assertUnreachable } from '../base/assert.ts';
 import type { ClusterId, VoterId } from '../base/ids.ts';
@@ -39,15 +39,15 @@ export interface ControllerRaft {
    * The promise resolves after the state machine has applied the command. Replies arrive in the order of the proposals.
    */
   propose(command: Uint8Array): Promise<LeaderReply>;
-  /** Returns the commit index after a majority has confirmed that this voter leads (R10). */
+  /** Returns the commit index after a majority has confirmed that this voter is the leader (R10). */
   readIndex(): Promise<LeaderReply>;
   peerMetadataLevels(): ReadonlyMap<VoterId, number>;
 }
 
 export interface LeaderOnlyService {
   /**
-   * The driver calls this method after this voter has become leader and its state machine has applied all entries of
-   * earlier leaders.
+   * The driver calls this method on a new leader, as soon as the state machine has applied all entries of earlier
+   * leaders.
    */
   onElected(): void;
   /**
@@ -85,10 +85,7 @@ export interface RaftDriverOptions {
   readonly onFatal: (fault: unknown) => void;
 }
 
-/**
- * The driver tells the core the current time with ticks. The driver sends at most this number of ticks per heartbeat
- * interval.
- */
+/** Maximum number of ticks per heartbeat interval. A tick tells the core the current time. */
 const ticksPerHeartbeat = 4;
 /** The event queue is long, because many Raft messages can arrive at the same time. */
 const limits: DriverLimits = { ...driverLimitsDefault, eventsWaitingMax: 16_384 };
@@ -185,8 +182,8 @@ export class RaftDriver {
   }
 
   /**
-   * The driver calls this method before it passes a message or a request to the core, so that the core knows the
-   * current time. An idle node therefore needs no regular ticks.
+   * Tells the core the current time. The driver calls this method before it passes a message or a request to the core.
+   * An idle node therefore needs no regular ticks.
    */
   #submitTick(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -196,8 +193,8 @@ export class RaftDriver {
   }
 
   /**
-   * Sets a timer for the next deadline of the core. If a running timer fires before this deadline, the driver keeps it,
-   * and calls this method again when the timer has fired.
+   * Sets a timer for the next deadline of the core. If a timer is already set for an earlier time, the driver keeps
+   * that timer. When the timer fires, the driver calls this method again.
    */
   #scheduleTick(): void {
     const { wakeAtMs: atMs } = this.view;
@@ -252,8 +249,8 @@ export class RaftDriver {
       case 'transfer-ended':
         return this.#reply(transferId, replyOfTransfer(effect.outcome));
       default:
-        // The effect reports a new role or new peers, and the next deadline of the core may now be earlier than the
-        // running timer.
+        // The effect reports a new role or new peers. The next deadline of the core may now be earlier than the timer
+        // that is already set.
         this.#scheduleTick();
         return this.#report(effect);
     }
@@ -345,8 +342,8 @@ function eventOf(request: RaftRequest | ProposeRequest, requestId: number): Raft
 }
 
 /**
- * Returns the reply to a request that is still pending when the driver stops. The outcome of a proposal is then
- * unknown, because other voters may still commit the proposal.
+ * When the driver stops, each pending request gets this reply. The outcome of a proposal is unknown, because other
+ * voters may still commit it.
  */
 function replyWhenStopped({ type }: RaftRequest | ProposeRequest): LeaderReply {
   if (type === 'read-index') return notServing;

@@ -14,14 +14,14 @@ export interface CommittedCommand {
 }
 
 /**
- * The state that results from the committed commands. This state must be equal on every voter that has applied the same
- * commands.
+ * The state that results from the committed commands. This state must be identical on all voters that have applied the
+ * same commands.
  */
 export interface QuorumStateMachine {
   /**
-   * Applies the commands in order. `upTo` is the index of the last committed entry, which may contain no command. The
-   * method returns one reply for each command. The method throws a FaultError if it cannot read a command, because a
-   * state machine cannot skip a committed command.
+   * Applies the commands in order. `upTo` is the index of the last committed entry. That entry does not always contain
+   * a command. The method returns one reply for each command. The method throws a FaultError if it cannot read a
+   * command, because a state machine cannot skip a committed command.
    */
   apply(commands: readonly CommittedCommand[], upTo: LogIndex): readonly Uint8Array[];
   /** The caller owns the returned bytes. */
@@ -32,14 +32,14 @@ export interface QuorumStateMachine {
 
 export interface SnapshotLimits {
   /**
-   * The voter writes a snapshot when its log has grown by this number of entries, or by `bytesBetweenSnapshots` bytes,
-   * since the previous snapshot.
+   * The voter writes the next snapshot when its log has grown by this number of entries or by `bytesBetweenSnapshots`
+   * bytes.
    */
   readonly entriesBetweenSnapshots: number;
   readonly bytesBetweenSnapshots: number;
   /**
-   * Number of entries that stay in the log although the snapshot includes them, so that other voters can catch up
-   * without the snapshot.
+   * Number of entries that stay in the log although the snapshot includes them. With these entries, other voters can
+   * catch up without the snapshot.
    */
   readonly retainedEntries: number;
 }
@@ -75,7 +75,9 @@ export class SnapshotPolicy {
     return appliedIndex - this.#snapshotIndex >= entriesBetweenSnapshots || this.#bytes >= bytesBetweenSnapshots;
   }
 
-  /** The caller must call this method when it starts to write a snapshot, or has received one from the leader. */
+  /**
+   * The caller must call this method when it starts to write a snapshot, and when it has received one from the leader.
+   */
   onSnapshot(index: LogIndex): void {
     assert(index >= this.#snapshotIndex, 'a new snapshot must not be older than the previous snapshot', {
       index,
@@ -85,7 +87,7 @@ export class SnapshotPolicy {
     this.#bytes = 0;
   }
 
-  /** Returns the index of the last entry that the log may delete after a snapshot up to `index` is durable. */
+  /** Returns the index of the last entry that the log may delete. `index` is the last index of a durable snapshot. */
   compactUpTo(index: LogIndex): LogIndex {
     return logIndex(Math.max(0, index - this.#limits.retainedEntries));
   }
@@ -143,7 +145,7 @@ export class SnapshotManager {
   }
 
   /**
-   * Returns the reply to the command at this index. The manager keeps only the replies of the latest call of `apply`,
+   * Returns the reply to the command at this index. The manager keeps only the replies from the latest call of `apply`,
    * and returns an empty reply for all other entries.
    */
   replyAt(index: LogIndex): Uint8Array {
@@ -157,8 +159,8 @@ export class SnapshotManager {
 
   async restore(snapshot: SnapshotMetadata): Promise<void> {
     const content = await this.#options.store.readSnapshot(snapshot.lastIndex);
-    // If the store does not contain the snapshot, it has received a newer snapshot from the leader. The manager
-    // restores the newer snapshot next.
+    // The snapshot is missing only if the store has received a newer one from the leader. The manager restores the
+    // newer snapshot next.
     if (content !== undefined) this.#options.machine.restore(content);
     assert(snapshot.lastIndex >= this.#appliedIndex, 'a restored snapshot must not be older than the state', {
       snapshot,

@@ -13,23 +13,20 @@ import type { QuorumDescription } from './client.ts';
 import { controlMethods } from './control-service.ts';
 
 /**
- * Voters tell a node the endpoints of all voters. The node stores at most this number of them in addition to the
- * configured endpoints. The limit is low because the node tries one endpoint after the other, and the session of a
- * broker could time out during many failed attempts.
+ * Maximum number of endpoints that a node learns from the voters, in addition to the configured endpoints. The limit is
+ * low because the node tries one endpoint after the other. If many attempts fail, the session of a broker could time
+ * out.
  */
 const learnedMax = 16;
 
 /**
  * Selects the voter to which this node sends its requests. Every voter forwards requests to the leader. The first
- * endpoint is random, so that the nodes spread over all voters.
+ * endpoint is random, so that the load is spread over all voters.
  */
 export class VoterSelector {
   readonly #network: Network;
   readonly #endpoints: string[];
-  /**
-   * Number of configured endpoints. The configured endpoints are the first elements of `#endpoints`, and are never
-   * removed.
-   */
+  /** Number of configured endpoints. They are the first elements of `#endpoints`, and are never removed. */
   readonly #givenCount: number;
   readonly #channels = new Map<string, Channel>();
   #at: number;
@@ -130,7 +127,7 @@ export class QuorumMonitor {
     this.#startedMs = options.clock.monotonicMs();
   }
 
-  /** Latest description of the quorum; undefined until a voter of a cluster has answered. */
+  /** Latest description of the quorum; undefined until a voter that belongs to a cluster has answered. */
   get description(): QuorumDescription | undefined {
     if (this.#lastDescription === undefined) return undefined;
     const isStale = this.#options.clock.monotonicMs() - this.#describedAtMs > staleMsMin;

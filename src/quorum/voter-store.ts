@@ -44,7 +44,7 @@ export class VoterStore {
 
   /**
    * Returns the state with which the Raft core starts. The caller must call this method exactly once. `founders` is the
-   * first voter set of the cluster, which applies if the store has no snapshot.
+   * first voter set of the cluster. It is used if the store has no snapshot.
    */
   takeInitialState(founders: readonly Voter[]): RaftInitialState {
     const { hardState, logStart, logLast, termRuns, recentEntries } = this.#store.takeContent();

@@ -207,8 +207,8 @@ export class Voter implements QuorumClient {
       role: view.role.name,
       firstIndex: view.log.firstIndex,
       lastIndex: view.log.last.index,
-      // `committedChain` is the checksum of the entries up to the applied index, so `commitIndex` must be the applied
-      // index as well.
+      // `committedChain` is the checksum of the entries up to the applied index, so `commitIndex` must report the same
+      // index.
       commitIndex: appliedIndex,
       committedChain: this.#store.chainAt(appliedIndex) ?? this.#store.snapshot?.committedChain ?? 0,
       voters: view.voterSets.current.voters.map((voter) => this.#describeVoter(view, voter)),

@@ -1,12 +1,12 @@
 /**
  * Selects the batches of aborted transactions, which a consumer must skip. The consumer gets the batches of a partition
- * together with a list of the aborted transactions that have records in these batches.
+ * together with a list of the aborted transactions in these batches.
  */
 import type { AbortedTransaction } from '../base/transactions.ts';
 import type { BatchHeader } from './header.ts';
 
 export class AbortedBatches {
-  /** Aborted transactions that begin after the last batch that the consumer has read, sorted by the first offset. */
+  /** Aborted transactions that the consumer has not reached yet, sorted by their first offset. */
   readonly #later: AbortedTransaction[];
   readonly #producers = new Set<number>();
 

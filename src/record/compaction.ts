@@ -1,7 +1,7 @@
 /**
  * Placeholder batches and filtered batches, which replace batches during compaction. A placeholder batch is a header
- * without records. One placeholder batch covers the offsets of one or many removed batches, so that the log has no gap
- * between its offsets.
+ * without records. One placeholder batch covers the offsets of one or many removed batches, so that the offsets of the
+ * log have no gaps.
  */
 import { assert } from '../base/assert.ts';
 import type { LeaderEpoch, Offset } from '../base/positions.ts';
@@ -64,15 +64,15 @@ export function placeholderBatch({
 }
 
 /**
- * Returns true if the batch only covers the offsets of removed batches. A batch without records but with a producer id
- * is no placeholder: compaction keeps it, because it contains the last sequence number of the producer.
+ * Returns true if the batch only covers the offsets of removed batches. An empty batch with a producer id is not a
+ * placeholder. Compaction keeps such a batch to preserve the last sequence number of the producer.
  */
 export function isPlaceholder({ recordCount, producerId, isControl }: BatchHeader): boolean {
   return recordCount === 0 && producerId === noProducer && !isControl;
 }
 
 /**
- * Returns the part of a placeholder batch from the offset `from` on. A follower can request an offset within a
+ * Returns the part of a placeholder batch that starts at the offset `from`. A follower can request an offset within a
  * placeholder batch of the leader, because replicas compact their logs independently.
  */
 export function placeholderFrom(placeholder: BatchHeader, from: Offset): Uint8Array {
@@ -107,12 +107,12 @@ export class BatchFilter {
   readonly #retained: Uint8Array[] = [];
   #recordCount = 0;
   /**
-   * Position of the first remaining record that the filter has not copied yet, or -1 if there is no such record. The
-   * filter copies adjacent remaining records together.
+   * Position of the first record that the filter keeps but has not copied yet, or -1 if there is none. The filter
+   * copies adjacent records in one operation.
    */
   #runStart = -1;
 
-  /** `borrowedBatch` must be the complete batch of the header, with a valid checksum. */
+  /** `borrowedBatch` must be the complete batch that `header` describes, with a valid checksum. */
   constructor(header: BatchHeader, borrowedBatch: Uint8Array, keeps: (record: RecordCursor) => boolean) {
     this.#header = header;
     this.#borrowedBatch = borrowedBatch;

@@ -1,7 +1,7 @@
 /**
  * CRC-32C (Castagnoli), the checksum of all stored data: batches, Raft entries, checkpoints. The JavaScript
- * implementation is slicing-by-8 (Kounavis and Berry, 2005). Table k contains the CRC of each byte value followed by k
- * zero bytes, so the code processes eight bytes with eight lookups.
+ * implementation is slicing-by-8 (Kounavis and Berry, 2005). Entry n of table k is the CRC of the byte n followed by k
+ * zero bytes. With these tables, the code processes eight bytes with eight lookups.
  */
 import { createRequire } from 'node:module';
 

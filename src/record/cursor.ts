@@ -13,7 +13,8 @@ import type { BatchHeader } from './header.ts';
 import { VarintReader } from './varint.ts';
 
 /**
- * The records of a batch from `firstOffset` to `lastOffset` cannot be read. The records before `firstOffset` are valid.
+ * A range of unreadable records in a batch, from `firstOffset` to `lastOffset`. The records before `firstOffset` are
+ * valid.
  */
 export interface UnreadableRecords {
   readonly type: 'garbage-records' | 'decompressed-too-large' | 'codec-missing';
@@ -158,8 +159,7 @@ export class RecordCursor {
     reader.skip(1); // The reader ignores the attributes of a record.
     const timestampDelta = reader.readLarge();
     const offsetDelta = reader.read();
-    // The offsets of a batch increase with each record. The offset of a record must therefore leave enough higher
-    // offsets for all later records of the batch.
+    // Each record has a higher offset than the previous one, so enough offsets must remain for the rest of the batch.
     const offsetDeltaMax = this.#lastOffsetDelta - (this.#recordCount - this.#readCount - 1);
     if (offsetDelta <= this.#offsetDelta || offsetDelta > offsetDeltaMax)
       return 'the offsets of the records are not in order';
@@ -212,7 +212,7 @@ export function fieldAt<Bytes extends Uint8Array>(borrowedBytes: Bytes, start: n
   return length === nullLength ? null : (borrowedBytes.subarray(start, start + length) as Bytes);
 }
 
-/** Returns the headers of a record. `start` is the end of the value of the record. */
+/** Returns the headers of a record. `start` is the position directly after the record's value. */
 export function headersAt<Bytes extends Uint8Array>(borrowedBytes: Bytes, start: number): BorrowedHeader<Bytes>[] {
   const headers: BorrowedHeader<Bytes>[] = [];
   const reader = new VarintReader(borrowedBytes, start);

@@ -9,9 +9,8 @@ import { recordBytesMin, RecordCursor, type UnreadableRecords } from './cursor.t
 import { BatchHeader } from './header.ts';
 
 /**
- * Limits for the decompressed size of a batch. The size must not exceed `bytesMax`. If the size is larger than
- * `freeBytes`, it must also not exceed `ratioMax` times the compressed size, because only malicious batches exceed this
- * ratio.
+ * Limits for the decompressed size of a batch. The size must not exceed `bytesMax`. Above `freeBytes`, a second limit
+ * applies: `ratioMax` times the compressed size. Only malicious batches exceed this ratio.
  */
 export interface DecompressionLimits {
   readonly freeBytes: number;
@@ -41,16 +40,16 @@ export function decompressRecords(
   const records = recordsOf(header, limits);
   if (!records.ok) return records;
   const bytes = records.value.length;
-  // A batch without records has no payload.
-  // Compaction creates batches without records to keep the sequence number of their producer.
+  // A batch without records has no payload. Compaction creates empty batches to keep the sequence number of a producer.
   if (recordCount === 0 ? bytes > 0 : recordCount * recordBytesMin > bytes)
     return unreadable(header, 'garbage-records', 'the record count does not match the size of the records');
   return ok(new RecordCursor(header, records.value));
 }
 
 /**
- * Returns the decompressed size of a batch: 0 if the batch is not compressed, and Infinity if `decompressRecords`
- * rejected the batch. Callers that decompress many batches use this size to decide when to let other tasks run.
+ * Returns the decompressed size of a batch. The result is 0 if the batch is not compressed, and Infinity if
+ * `decompressRecords` rejected the batch. A caller that decompresses many batches uses this size to decide when to
+ * yield to other tasks.
  */
 export function decompressedBytes(
   { codecNumber }: BatchHeader,

@@ -1,6 +1,6 @@
 /**
  * Encodes records into a batch for a producer. Every record of a producer passes through this code, so the encoder
- * creates no object per record. The functions of the encoder therefore have several number parameters instead of one
+ * creates no object per record. For the same reason, its functions take several numbers as parameters instead of one
  * object.
  */
 import { assert } from '../base/assert.ts';
@@ -28,7 +28,7 @@ import {
   writeVarint,
 } from './varint.ts';
 
-/** Up to this number of characters, a loop encodes a text faster than a call of `Buffer.write`. */
+/** Up to this number of characters, encoding a text in a loop is faster than calling `Buffer.write`. */
 export const loopTextLengthMax = 20;
 
 /**
@@ -46,8 +46,8 @@ export function writeAsciiOrUtf8(buffer: Buffer, at: number, text: string): numb
 }
 
 // A call of `Buffer.write` for each small record would be slow. `TextRun` therefore collects several records, and
-// writes their texts in one call. If a text contains a character that is not ASCII, `write` returns false, and the
-// encoder writes the records one by one.
+// writes their texts in one call. If a text is not pure ASCII, `write` returns false, and the encoder writes the
+// records one by one.
 
 /**
  * Maximum number of records that are written with one call of `Buffer.write`. A higher number would hardly be faster,
@@ -60,8 +60,8 @@ export const runTextLengthMax = 512;
 const numbersPerRecord = 5;
 const noHeadersBytes = 1;
 /**
- * Maximum number of bytes between the texts of two records: the header count of the first record, and the record
- * length, the attributes, two deltas and two lengths of the second record.
+ * Maximum number of bytes between the texts of two records. The first record contributes its header count. The second
+ * contributes its record length, its attributes, two deltas and two lengths.
  */
 export const gapBytesMax = noHeadersBytes + 5 + 1 + 5 + 5 + 5 + 5;
 const gaps = Array.from({ length: gapBytesMax + 1 }, (_, bytes) => '\0'.repeat(bytes));
@@ -85,8 +85,7 @@ export class TextRun {
   }
 
   /**
-   * Size of the encoded records if all characters are ASCII. If they are not, the records can be up to three times as
-   * large.
+   * Size of the encoded records if all characters are ASCII. Otherwise, the records can be up to three times as large.
    */
   get sizeBytes(): number {
     return this.#end === 0 ? 0 : this.#text.length + noHeadersBytes;
@@ -113,8 +112,8 @@ export class TextRun {
   }
 
   /**
-   * Writes the collected records; the buffer must have space for three times `sizeBytes`. Returns false if the text is
-   * not ASCII; the caller then writes `records` one by one.
+   * Writes the collected records. The buffer must have space for three times `sizeBytes`. Returns false if the text is
+   * not ASCII. In that case, the caller writes `records` one by one.
    */
   write(buffer: Buffer, start: number): boolean {
     if (buffer.write(this.#text, start) !== this.#text.length) return false;
@@ -168,21 +167,21 @@ function sizeOfDelta(delta: number): number {
   return sizeOfLength(delta < 0 ? -delta - 1 : delta);
 }
 
-// The record length precedes the text of the record, but the size of the text in UTF-8 is known only after the
-// encoding. The encoder first assumes that the text is ASCII, and reserves the bytes that the record length then needs.
-// If the record length needs more bytes, the encoder moves the contents of the record.
+// A record starts with its length, but the UTF-8 size of its text is known only after encoding. To reserve space for
+// the length field, the encoder assumes that the text is ASCII. If this space is too small, the encoder moves the
+// contents of the record.
 
 const loopBytesMax = 8;
 /** A character of a JavaScript string takes at most three bytes in UTF-8. */
 const bytesPerLetterMax = 3;
 /**
- * If the buffer is too small, the encoder copies it to a buffer that is larger by this factor. The factor is high,
- * because most batches that need a larger buffer reach the maximum batch size.
+ * The buffer grows by this factor when it is too small. The factor is high, because a batch that outgrows its buffer
+ * usually reaches the maximum batch size.
  */
 const growthFactor = 8;
 /**
- * If a text contains characters that are not ASCII, the next texts probably contain such characters as well. The
- * encoder therefore writes the next records one by one, up to this number.
+ * After a non-ASCII text, the encoder writes this number of records one by one, because the next texts are probably not
+ * ASCII either.
  */
 const singlyAfterWideLetters = 256;
 
@@ -204,7 +203,7 @@ export class RecordWriter {
 
   /**
    * The buffer with the encoded records. The caller must read this property again after each write, because the writer
-   * replaces a full buffer by a larger one.
+   * replaces a full buffer with a larger one.
    */
   get borrowedBuffer(): Buffer {
     this.#endRun();
@@ -217,8 +216,8 @@ export class RecordWriter {
   }
 
   /**
-   * Position after the last record, as if all characters of the collected records were ASCII. The exact position
-   * (`end`) can be higher. Reading this property is fast, because it does not write the collected records.
+   * Position after the last record, assuming that the collected records contain only ASCII. The exact position (`end`)
+   * can be higher. Reading this property is fast, because it does not write the collected records.
    */
   get endAtLeast(): number {
     return this.#end + this.#run.sizeBytes;
@@ -244,8 +243,8 @@ export class RecordWriter {
   }
 
   /**
-   * Adds the record to the collected records. Returns false if the encoder must write the record separately, because
-   * the record is large or the buffer may be too small.
+   * Adds the record to the collected records. Returns false if the record is large or the buffer may be too small. In
+   * that case, the encoder must write the record separately.
    */
   #gather(key: string | null, value: string, timestampDelta: number, offsetDelta: number, endMax: number): boolean {
     if (this.#singlyLeft > 0) {
@@ -326,10 +325,7 @@ export class RecordWriter {
   }
 }
 
-/**
- * Returns the minimum size of an encoded field. The minimum size is the exact size if the field contains bytes or ASCII
- * text.
- */
+/** Returns the minimum size of an encoded field. This size is exact if the field contains bytes or ASCII text. */
 function guessBytes(field: FieldToWrite): number {
   return field === null ? 1 : sizeOfLength(field.length) + field.length;
 }
@@ -386,7 +382,7 @@ export interface BatchEncoderOptions {
   readonly batchBytesTarget: number;
   /** Maximum size of a batch that contains only one record. */
   readonly batchBytesMax: number;
-  /** Codec that compresses the records; the installation must support it (`compression/codecs.ts`). */
+  /** Codec that compresses the records. It must be available in this installation (`compression/codecs.ts`). */
   readonly codec?: CodecName;
 }
 
@@ -458,7 +454,7 @@ export class BatchEncoder {
     return 'appended';
   }
 
-  /** Returns the batch in a buffer that the next append overwrites. */
+  /** Returns the batch in a borrowed buffer. The next `append` overwrites this buffer. */
   finishBorrowed(identity: BatchIdentity = {}): Uint8Array {
     assert(this.#recordCount > 0, 'a batch must have at least one record');
     const compressed = this.#compressed();
@@ -475,8 +471,8 @@ export class BatchEncoder {
   }
 
   /**
-   * Returns the compressed batch, or undefined if the encoder has no codec or compression does not make the batch
-   * smaller.
+   * Returns the compressed batch. Returns undefined if the encoder has no codec, or if compression does not make the
+   * batch smaller.
    */
   #compressed(): Uint8Array | undefined {
     const payload = this.#codec?.compress(this.#writer.borrowedBuffer.subarray(batchHeaderBytes, this.#writer.end));
@@ -507,8 +503,8 @@ export class BatchEncoder {
 }
 
 /**
- * Returns true if the encoder can store this timestamp. The limit ensures that a varint can contain the difference
- * between any two timestamps.
+ * Returns true if the encoder can store this timestamp. The limit ensures that the difference between any two
+ * timestamps fits into a varint.
  */
 function isTimestamp(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0 && value <= varintMagnitudeMax;

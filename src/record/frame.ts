@@ -12,8 +12,8 @@ export type FrameProblem =
    */
   | { readonly type: 'incomplete'; readonly bytesNeeded: number }
   /**
-   * The whole header consists of zeros, because the space is preallocated or a write was interrupted. The function
-   * checks the whole header, because a valid batch with a small offset also begins with some zeros.
+   * The whole header consists of zeros, either because the space is preallocated or because a write was interrupted.
+   * The function checks the whole header, because a valid batch with a small offset also begins with some zeros.
    */
   | { readonly type: 'zeros' }
   | { readonly type: 'bad-length'; readonly sizeBytes: number }

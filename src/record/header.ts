@@ -43,10 +43,7 @@ export const batchHeaderBytes = 61;
 export const assignedPrefixBytes = 17;
 export const batchMagic = 2;
 
-/**
- * The field `length` does not count the base offset and the field itself. A batch is therefore larger than `length` by
- * this number of bytes.
- */
+/** Number of bytes that the field `length` does not count: the base offset and the field itself. */
 export const bytesBeforeLength = 12;
 
 export const position = {
@@ -78,7 +75,7 @@ export const attribute = {
 
 /** Value of the field `leader epoch` until the leader writes its epoch into the batch. */
 export const noLeaderEpoch = -1;
-/** Producer id, epoch and sequence number in a batch of a producer that is not idempotent. */
+/** Producer id, epoch and sequence number in a batch from a non-idempotent producer. */
 export const noProducer = -1;
 
 // These functions read and write an eight-byte integer as two four-byte integers, because the functions of `DataView`
@@ -87,8 +84,8 @@ export const noProducer = -1;
 const twoTo32 = 2 ** 32;
 
 /**
- * A JavaScript number cannot represent every integer above 2^53-1 exactly. The function therefore returns NaN for such
- * a value, and the range checks of the callers reject NaN.
+ * A JavaScript number cannot represent every integer above 2^53-1 exactly. The function therefore returns NaN for
+ * values in that range, and the range checks of the callers reject NaN.
  */
 export function readInt64(fields: DataView, at: number): number {
   const value = fields.getInt32(at) * twoTo32 + fields.getUint32(at + 4);
@@ -174,7 +171,8 @@ export class BatchHeader {
   }
 
   /**
-   * True if the field `baseTimestamp` contains the time from which compaction may delete the tombstones of the batch.
+   * True if the field `baseTimestamp` contains the earliest time at which compaction may delete the tombstones of the
+   * batch.
    */
   get hasDeleteHorizon(): boolean {
     return (this.attributes & attribute.deleteHorizon) !== 0;
@@ -224,8 +222,8 @@ export class BatchHeader {
   }
 
   /**
-   * The method calculates a new checksum for the batch. The caller must first verify the old checksum, because the new
-   * checksum would otherwise hide damaged bytes.
+   * The method calculates a new checksum for the batch. The caller must first verify the old checksum. Otherwise, the
+   * new checksum could hide damaged bytes.
    */
   setAppendTime(appendTimeMs: number): void {
     assert(
@@ -237,7 +235,7 @@ export class BatchHeader {
     this.#fields.setUint32(position.checksum, this.#computeChecksum());
   }
 
-  /** The batch must be complete, and the caller must have verified the old checksum if the batch comes from a client. */
+  /** The batch must be complete. If it comes from a client, the caller must have verified the old checksum. */
   setProducer({ id, epoch, baseSequence }: { id: number; epoch: number; baseSequence: number }): void {
     writeInt64(this.#fields, position.producerId, id);
     this.#fields.setInt16(position.producerEpoch, epoch);
@@ -246,7 +244,7 @@ export class BatchHeader {
   }
 
   /**
-   * The checksum of the batch is wrong after this call. The caller must then call `setProducer`, which calculates the
+   * The checksum of the batch is wrong after this call. Next, the caller must call `setProducer`, which calculates the
    * new checksum.
    */
   setTransactional(): void {

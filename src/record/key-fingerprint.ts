@@ -15,7 +15,7 @@ const initial2 = 0x6c_79_67_65;
 const initial3 = 0x74_65_64_62;
 
 export class KeyFingerprint {
-  /** Three signed 32-bit integers that form the fingerprint of the key from the latest call of `take`. */
+  /** The fingerprint from the latest call of `take`, as three signed 32-bit integers. */
   first = 0;
   second = 0;
   third = 0;
@@ -31,7 +31,7 @@ export class KeyFingerprint {
     this.#high = high;
   }
 
-  /** Calculates the fingerprint of a key in place, because a separate view for each record would be slow. */
+  /** Calculates the fingerprint of a key in place, because creating a view for each record would be slow. */
   take(borrowedBytes: Uint8Array, start: number, length: number): void {
     const end = start + length;
     this.#v0 = this.#low;

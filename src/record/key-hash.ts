@@ -1,6 +1,6 @@
 /**
- * Selects the partition of a key with Murmur2, like Kafka's clients, so that all producers send records with the same
- * key to the same partition.
+ * Selects the partition of a key with Murmur2, as Kafka's clients do. All producers therefore send records with the
+ * same key to the same partition.
  */
 import { assert } from '../base/assert.ts';
 
@@ -61,10 +61,7 @@ function finish(hash: number): number {
   return (mixed ^ (mixed >>> 15)) >>> 0;
 }
 
-/**
- * Reads a little-endian integer. A `DataView` would be slower, because it would be an additional object for each
- * record.
- */
+/** Reads a little-endian integer. A `DataView` would be slower, because it would allocate an object for each record. */
 function lowFirst(bytes: Uint8Array, at: number, count: number): number {
   let number = 0;
   for (let byte = 0; byte < count; byte += 1) number |= (bytes[at + byte] as number) << (8 * byte);

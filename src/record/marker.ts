@@ -13,9 +13,8 @@ import type { BatchHeader } from './header.ts';
 export interface TransactionMarker {
   readonly outcome: TransactionOutcome;
   /**
-   * The transaction coordinator leads a partition of `__transactions`, and this is the leader epoch of that partition.
-   * If another broker has become the coordinator, its epoch is higher, so a partition can reject the markers of the old
-   * coordinator.
+   * Leader epoch of the `__transactions` partition that the transaction coordinator leads. A new coordinator has a
+   * higher epoch, so a partition can reject markers from the old coordinator.
    */
   readonly coordinatorEpoch: number;
 }

@@ -16,7 +16,7 @@ export type KeyProblem =
       /** Offset of the first record without a key. */
       readonly offset: Offset;
       /**
-       * The records without a key, by their position in the batch. The list contains at most `invalidRecordsMax`
+       * For each record without a key, its position in the batch. The list contains at most `invalidRecordsMax`
        * positions.
        */
       readonly invalidRecords: readonly number[];
@@ -26,8 +26,8 @@ export type KeyProblem =
 const invalidRecordsMax = 10_000;
 
 /**
- * Checks that every record of a batch has a key, which can be empty. Returns the decompressed size of the batch. The
- * caller must first check the batch with `checkProducedBatch`.
+ * Checks that every record of a batch has a key. An empty key is allowed. Returns the decompressed size of the batch.
+ * The caller must first check the batch with `checkProducedBatch`.
  */
 export function checkKeyedRecords(header: BatchHeader, limits?: DecompressionLimits): Result<number, KeyProblem> {
   const records = decompressRecords(header, limits);
@@ -49,8 +49,9 @@ export interface ProduceRules {
   readonly mayBeTransactional: boolean;
   readonly mayBeControl: boolean;
   /**
-   * Rules for the timestamps of the producer. A timestamp can be at most `aheadMsMax` later and `behindMsMax` earlier
-   * than the current time of the broker (`nowMs`). `producerTimes` is undefined if the broker writes the timestamps.
+   * Rules for the timestamps of the producer. A timestamp can be at most `aheadMsMax` in the future and at most
+   * `behindMsMax` in the past, measured from the broker's time (`nowMs`). `producerTimes` is undefined if the broker
+   * writes the timestamps.
    */
   readonly producerTimes:
     | { readonly nowMs: number; readonly aheadMsMax: number; readonly behindMsMax: number }
@@ -120,8 +121,8 @@ function findAttributeProblem(header: BatchHeader, rules: ProduceRules): Produce
 }
 
 /**
- * Checks the record count. A batch of a producer must have exactly one record for each offset. With fewer records, the
- * log would have unused offsets.
+ * Checks the record count. A batch from a producer must have exactly one record for each offset. With fewer records,
+ * the log would have unused offsets.
  */
 function findCountProblem(header: BatchHeader): ProduceBatchProblem | undefined {
   const { recordCount, lastOffsetDelta, sizeBytes, codecNumber } = header;
@@ -133,8 +134,8 @@ function findCountProblem(header: BatchHeader): ProduceBatchProblem | undefined 
 }
 
 /**
- * Checks the timestamps of a batch. They must not be far in the future: retention would never delete the segment of
- * such a record, and a search for newer records by time would always find this record.
+ * Checks the timestamps of a batch. A record must not have a timestamp far in the future. Otherwise, retention would
+ * never delete its segment, and every lookup by a recent timestamp would find this record.
  */
 function findTimestampProblem(header: BatchHeader, { producerTimes }: ProduceRules): ProduceBatchProblem | undefined {
   const { baseTimestampMs, maxTimestampMs } = header;
@@ -149,7 +150,7 @@ function findTimestampProblem(header: BatchHeader, { producerTimes }: ProduceRul
 
 /**
  * Checks the producer id, the epoch and the sequence number. If a batch has no producer id, the function ignores the
- * other two values, because different clients write different values into these unused fields.
+ * other two fields, because clients fill these unused fields in different ways.
  */
 function findProducerProblem(header: BatchHeader): ProduceBatchProblem | undefined {
   const { producerId, producerEpoch, baseSequence, isTransactional, isControl } = header;

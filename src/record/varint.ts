@@ -1,19 +1,19 @@
 /**
  * Zigzag varints, the variable-length integers in records. The encoding first maps the values 0, -1, 1, -2, 2 to 0, 1,
- * 2, 3, 4. Then it writes seven bits of the result into each byte, and starts with the lowest bits.
+ * 2, 3, 4. Then it writes the result with seven bits per byte, starting with the lowest bits.
  */
 
 /**
- * Maximum absolute value of a varint. The encoding multiplies the value by 2, and the result must not exceed 2^53,
- * because JavaScript cannot represent every larger integer.
+ * Maximum absolute value of a varint. The encoding multiplies the value by 2. The result must not exceed 2^53, because
+ * larger integers can lose precision in JavaScript.
  */
 export const varintMagnitudeMax = 2 ** 52 - 1;
 
 const twoTo7 = 2 ** 7;
-/** Maximum value of a small varint, whose encoded value must fit into a signed 32-bit integer. */
+/** Maximum value of a small varint. Its encoded value must fit into a signed 32-bit integer. */
 export const smallVarintMax = 2 ** 30 - 1;
 
-/** Returns the encoded size of a length. A length of -1 stands for null. */
+/** Returns the number of bytes that a length field needs. A length of -1 stands for null. */
 export function sizeOfLength(value: number): number {
   if (value < 64) return 1;
   if (value < 8192) return 2;
@@ -86,7 +86,7 @@ export class VarintReader {
     return this.#at;
   }
 
-  /** Skips `count` bytes. The method does not check whether the data has so many bytes. */
+  /** Skips `count` bytes. The method does not check whether enough bytes remain. */
   skip(count: number): number {
     this.#at += count;
     return this.#at;

@@ -1,6 +1,6 @@
 /**
- * Replaces small files atomically: after a crash, a file has either its old or its new contents, because the new file
- * is durable before it gets its final name.
+ * Replaces small files atomically. The new file is durable before it gets its final name. After a crash, a file
+ * therefore has either its old or its new contents.
  */
 import { DiskError, type Disk } from '../ports/disk.ts';
 import { partialEnding } from './segment/segment.ts';
@@ -22,7 +22,7 @@ export async function replaceFiles(disk: Disk, folder: string, files: readonly N
 
 /**
  * Reads a file, or returns undefined if the file does not exist. If the file is longer than `bytesMax`, the result has
- * `bytesMax + 1` bytes, so that the caller can detect a file that is too long.
+ * `bytesMax + 1` bytes. The extra byte tells the caller that the file is too long.
  */
 export async function readWholeFile(disk: Disk, path: string, bytesMax: number): Promise<Uint8Array | undefined> {
   let file;

@@ -51,7 +51,7 @@ export class ByteWriter {
     return this.#moveBy(bytes.length);
   }
 
-  /** Writes 32 hexadecimal digits as 16 bytes, and undefined as 16 zeros. */
+  /** Writes an id of 32 hexadecimal digits as 16 bytes. If the id is undefined, writes 16 zeros. */
   uniqueId(id: string | undefined): this {
     for (let pair = 0; pair < 16; pair += 1) {
       const digits = id?.slice(pair * 2, pair * 2 + 2) ?? '00';
@@ -60,7 +60,7 @@ export class ByteWriter {
     return this.#moveBy(16);
   }
 
-  /** Writes a checksum of all following bytes into the first four bytes. */
+  /** Fills the first four bytes of the buffer with a checksum of the remaining bytes. */
   finishWithChecksum(): Uint8Array {
     const bytes = this.finish();
     this.#view.setUint32(0, checksumAfter(bytes));

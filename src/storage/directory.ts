@@ -25,7 +25,7 @@ export type DirectoryProblem =
   | { readonly type: 'other-node'; readonly found: NodeId; readonly wanted: NodeId }
   | { readonly type: 'other-cluster'; readonly found: ClusterId; readonly wanted: ClusterId }
   | { readonly type: 'newer-format'; readonly found: number; readonly known: number }
-  /** The directory contains files, but no file `meta`. */
+  /** The directory contains files, but no `meta` file. */
   | { readonly type: 'not-ours'; readonly names: readonly string[] }
   | { readonly type: 'damaged'; readonly what: string };
 
@@ -150,7 +150,7 @@ function damaged(what: string): ReturnType<typeof refused<MetaProblem>> {
 }
 
 // `stores` lists the stores that were created completely. If a listed store is missing, the directory is damaged. If a
-// store exists but is not in the list, the first start was interrupted while it created the store.
+// store exists but is not listed, the first start of the node was interrupted during the creation of that store.
 
 export interface DirectoryOptions {
   readonly disk: Disk;
@@ -162,7 +162,10 @@ export interface DirectoryOptions {
 }
 
 const metaName = 'meta';
-/** Files that an interrupted first start or the creation of a file system may leave in an empty directory. */
+/**
+ * Files that an otherwise empty directory may contain. They come from an interrupted first start, or from the creation
+ * of the file system.
+ */
 const harmlessNames: readonly string[] = [metaName + partialEnding, 'lost+found'];
 
 export class StorageDirectory {
@@ -221,10 +224,10 @@ export class StorageDirectory {
   }
 
   /**
-   * Opens the folder of the partition logs. The folder contains a copy of `meta`, so the node detects whether the logs
-   * still belong to the directory id. If the folder is missing or empty, the directory gets a new id. With the old id,
-   * a replica on this broker could become the leader with an empty log. If the old folder returns, the directory gets
-   * its old id back. With the new id, the broker would delete the returned logs.
+   * Opens the folder of the partition logs. The folder contains a copy of `meta`, so the node can check whether the
+   * logs still belong to the directory id. If the folder is missing or empty, the directory gets a new id. With the old
+   * id, a replica on this broker could become the leader with an empty log. If the old folder appears again, the
+   * directory gets its old id back. With the new id, the broker would delete the logs in that folder.
    */
   async openLogFolder(name: string): Promise<'unchanged' | 'lost' | 'returned'> {
     const path = `${this.folder}/${name}`;
@@ -234,8 +237,8 @@ export class StorageDirectory {
     const bytes = await readWholeFile(this.#disk, `${path}/${metaName}`, metaBytesMax);
     const copy = bytes === undefined ? undefined : decodeMeta(bytes);
     const isReturned = copy?.ok === true && copy.value.directoryId !== this.directoryId;
-    // The new id must be durable before the first file is created in the folder. In the opposite order, the directory
-    // could have the old id and an empty log after a crash.
+    // The new id must be durable before the first file is created in the folder. Otherwise, a crash could leave the
+    // directory with the old id and an empty log.
     if (isLost) await this.#replaceMeta({ ...this.#meta, directoryId: drawDirectoryId(this.#random) });
     if (isReturned) await this.#replaceMeta({ ...this.#meta, directoryId: copy.value.directoryId });
     if (copy?.ok !== true) {

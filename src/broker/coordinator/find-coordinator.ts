@@ -1,6 +1,6 @@
 /**
- * Finds the partition of an internal topic that stores a group or a transactional producer, and the broker that leads
- * this partition. The leader of the partition is the coordinator.
+ * Finds the coordinator of a group or of a transactional producer. The state of a group or producer is stored in one
+ * partition of an internal topic. The leader of that partition is the coordinator.
  */
 import {
   coordinatorPartitionOf,

@@ -1,6 +1,6 @@
 /**
- * The coordinators of consumer groups on this broker: one for each partition of the internal topic `__groups` that this
- * broker leads.
+ * The coordinators of consumer groups on this broker. Each partition of the internal topic `__groups` has one
+ * coordinator, which runs on the leader of the partition.
  */
 import { assert } from '../../base/assert.ts';
 import {
@@ -51,7 +51,7 @@ interface Observation {
 
 const observeIntervalMs = 100;
 /**
- * Maximum number of log end positions that this broker remembers per partition. If the log grows all the time, these
+ * Maximum number of log end positions that this broker remembers per partition. If the log grows continuously, these
  * positions cover the last minute.
  */
 const observationsMax = 600;
@@ -147,7 +147,7 @@ const groupEvents: Omit<CoordinatorEvents<GroupCommand, CoordinatorEvent>, 'tick
   lostLeadership: (moment) => ({ type: 'lost-leadership', ...moment }),
 };
 
-/** Identifies the offsets that wait in a group for the end of their transaction. */
+/** Identifies the offsets of a group in an open transaction. */
 export interface PendingOffsets {
   readonly groupId: GroupId;
   readonly producerId: ProducerId;
@@ -287,8 +287,8 @@ export class GroupCoordinatorService implements GroupCoordinators {
     const logEndHistory = this.#logEndHistoryOf(key);
     const seenMs = (position: ReplicaPosition): number => logEndHistory.reachedAtMs(position) ?? clock.monotonicMs();
     const { lease } = found;
-    // The lease (`CoordinatorLease`) is valid only if no later coordinator has written to this log, and if no damaged
-    // records follow the lease.
+    // The lease (`CoordinatorLease`) is invalid if a later coordinator has written to this log, or if damaged records
+    // follow the lease.
     const isValid =
       lease !== undefined && lease.position.epoch === logPosition.epoch && lease.position.endOffset > damagedEnd;
     const previous =

@@ -21,7 +21,9 @@ export interface CoordinatorLogOptions<Entry> {
   readonly leaderEpoch: LeaderEpoch;
   readonly codec: LogEntryCodec<Entry>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs'>;
-  /** Returns true if the partition has only one replica. Damaged records then cannot be repaired. */
+  /**
+   * Returns true if the partition has only one replica. Without a second replica, damaged records cannot be repaired.
+   */
   readonly isOnlyReplica: () => boolean;
   readonly usesDiskReserve?: boolean;
 }
@@ -33,7 +35,7 @@ export interface LoadedLog {
    */
   readonly unreadableCount: number;
   readonly logPosition: ReplicaPosition;
-  /** End offset of the last damaged part of the log; 0 if no part is damaged. */
+  /** End offset of the last damaged part of the log, or 0 if no part is damaged. */
   readonly damagedEnd: Offset;
 }
 
@@ -43,7 +45,7 @@ const readBytesMax = 1024 * 1024;
 const readWaitMs = 1000;
 const writeWaitMs = 24 * 3_600_000;
 const batchBytesTarget = 512 * 1024;
-/** Maximum size of a batch. The limit is high, because the record of a group with very many partitions is large. */
+/** Maximum size of a batch. The limit is high, because a group with very many partitions needs a large record. */
 export const coordinatorBatchBytesMax = 8 * 1024 * 1024 - 64 * 1024;
 
 export class CoordinatorLog<Entry extends { readonly type: string }> {
@@ -85,7 +87,7 @@ export class CoordinatorLog<Entry extends { readonly type: string }> {
       }
       if (read.type !== 'read') return refused('not-leading');
       for (const batch of splitBatches(read.ownedBytes)) this.#apply(new BatchHeader(batch), state, apply);
-      // A read without batches ends the loop, because the next read would start at the same offset.
+      // The loop ends if a read returns no batches, because the next read would start at the same offset.
       if (read.next === from) break;
       from = read.next;
     }
@@ -143,7 +145,8 @@ export class CoordinatorLog<Entry extends { readonly type: string }> {
 
   /**
    * Writes one batch. The produce request has a deadline of one day. With a shorter deadline, the request could time
-   * out while the batch can still be committed. If another broker becomes the leader, the request ends immediately.
+   * out, and the batch could still be committed later. If another broker becomes the leader, the request ends
+   * immediately.
    */
   #produce(ownedBatch: Uint8Array): Promise<ProduceOutcome['type']> {
     const { partitionHandle, leaderEpoch, clock, usesDiskReserve } = this.#options;

@@ -1,6 +1,7 @@
 /**
  * A shard is the driver of one coordinator: it handles one partition of an internal topic while this broker leads the
- * partition. Consumer groups and transactional producers have different coordinators, and use the same driver.
+ * partition. Consumer groups and transactional producers have different coordinators, but both kinds use the same
+ * driver.
  */
 import type { BrokerId } from '../../base/ids.ts';
 import type { LeaderEpoch } from '../../base/positions.ts';
@@ -15,7 +16,7 @@ export interface CoordinatorCore<Event, Effect> extends StateMachine<Event, Effe
   readonly wantsTicks: boolean;
 }
 
-/** Creates the events that the coordinators of consumer groups and of transactions both handle. */
+/** Creates the events that are common to group coordinators and transaction coordinators. */
 export interface CoordinatorEvents<Command, Event> {
   call(moment: EventTime, callId: number, command: Command): Event;
   callerGone(moment: EventTime, callId: number): Event;
@@ -35,11 +36,11 @@ export type ShardOutcome =
 /** Functions that the shard provides to perform the effects of its coordinator. */
 export interface ShardActions<Answer, Event> {
   answer(callId: number, outcome: Answer): undefined;
-  /** Waits for the end of a write, and returns the event that tells the coordinator the outcome. */
+  /** Waits for the end of a write, and returns the event that reports the outcome to the coordinator. */
   awaitWrite(writing: Promise<ProduceOutcome['type']>): Promise<Event | undefined>;
   /**
-   * Returns false if the shard no longer uses this coordinator: the shard loads the log again, or another broker leads
-   * the partition.
+   * Returns false if the shard no longer uses this coordinator. This happens when the shard reloads the log, or when
+   * another broker becomes the leader.
    */
   isCurrent(): boolean;
   /** Returns false if the event queue of the coordinator is full. */
@@ -51,7 +52,7 @@ export interface ShardOptions<Command, Answer, Event extends object, Effect exte
   readonly clock: Clock;
   readonly tickMs: number;
   readonly events: CoordinatorEvents<Command, Event>;
-  /** Loads the log. Returns undefined if this broker is not ready as the leader of the partition yet. */
+  /** Loads the log. Returns undefined if this broker is not yet ready to lead the partition. */
   readonly load: () => Promise<CoordinatorCore<Event, Effect> | undefined>;
   readonly perform: (effect: Effect, actions: ShardActions<Answer, Event>) => EffectResult<Event>;
   readonly onFatal: (fault: unknown) => void;
@@ -63,7 +64,7 @@ interface StartedShard {
   stop(): void;
 }
 
-/** The shards of one internal topic: one for each partition that this broker leads. */
+/** The shards of one internal topic. Each partition that this broker leads has one shard. */
 export class CoordinatorShards<Shard extends StartedShard> {
   readonly #shards = new Map<number, Shard>();
   readonly #brokerId: BrokerId;
@@ -106,9 +107,9 @@ const retryMs = 50;
 const immediately: Schedule = { kind: 'now' };
 
 /**
- * The driver of one coordinator. Until the log is loaded, the shard answers each request with `loading`. Otherwise, the
- * shard could report that a group has no committed offsets, although the log contains some (G7). If the outcome of a
- * write is unknown, the shard loads the log again.
+ * The driver of one coordinator. Until the log is loaded, the shard answers each request with `loading`. An earlier
+ * answer could wrongly say that a group has no committed offsets (G7). If the outcome of a write is unknown, the shard
+ * loads the log again.
  */
 export class CoordinatorShard<Command, Answer, Event extends object, Effect extends object> {
   readonly leaderEpoch: LeaderEpoch;
@@ -194,7 +195,7 @@ export class CoordinatorShard<Command, Answer, Event extends object, Effect exte
         clock,
         limits: driverLimitsDefault,
       });
-      // The first event makes the coordinator complete the unfinished changes of the previous coordinator.
+      // On its first event, the coordinator completes the changes that its predecessor left unfinished.
       this.#tick();
       return;
     }

@@ -19,7 +19,7 @@ export interface CompactionRate {
   /** Maximum rate at which compaction reads logs; 0 disables compaction. */
   readonly bytesPerSecond: number;
   readonly keyBytesMax: number;
-  /** After all logs are compacted, the compactor waits for this time before it checks the logs again. */
+  /** Time that the compactor waits after it has compacted all logs, before it checks them again. */
   readonly checkIntervalMs: number;
 }
 
@@ -40,8 +40,8 @@ interface Candidate {
 
 const pauseMsMax = 1000;
 /**
- * After each piece of work, the compactor pauses for the duration of this piece, multiplied by this number. Compaction
- * therefore slows down when the disk or the processor is busy.
+ * The compactor pauses after each piece of work. The length of the pause is this factor times the duration of the work.
+ * Compaction therefore slows down when the disk or the processor is busy.
  */
 const restsPerPiece = 4;
 const wordsCount = 2 ** 32;
@@ -94,9 +94,7 @@ export class LogCompactor {
     return dirtiest;
   }
 
-  /**
-   * Returns true if the log must be compacted again, because its keys did not all fit into the memory of the compactor.
-   */
+  /** Returns true if the log must be compacted again, because the compactor did not have enough memory for all keys. */
   async #compact({ driver, plan }: Candidate): Promise<boolean> {
     const { clock, random, rate, eventLog } = this.#options;
     const { key, log, view } = driver;
@@ -130,7 +128,7 @@ export class LogCompactor {
   }
 }
 
-/** With this data, the compactor decides whether the log of a replica needs compaction. */
+/** The data that the compactor uses to decide whether the log of a replica needs compaction. */
 export interface CompactableReplica {
   readonly key: TopicIdPartition;
   readonly view: {

@@ -16,7 +16,7 @@ import { leaderEpochZero, type ReplicaDriver } from '../replication/replica-driv
 
 export interface DiskSpaceMonitorOptions {
   readonly disk: Disk;
-  /** Disk state that all logs of the broker share. While `isFull` is true, the logs reject new records. */
+  /** Disk state that is shared by all logs of the broker. While `isFull` is true, the logs reject new records. */
   readonly logs: Pick<LogDisk, 'isFull' | 'removals'>;
   readonly appendedBytes: () => number;
   readonly path: string;
@@ -31,11 +31,12 @@ export interface DiskSpaceMonitorOptions {
 const checkIntervalMsMin = 20;
 const checkIntervalMsMax = 1000;
 /**
- * The broker creates the reserve file this long after its start, so that brokers in short tests do not write the file.
+ * Delay between the start of the broker and the creation of the reserve file. With this delay, short tests do not write
+ * the file.
  */
 const reserveFileAfterMs = 10_000;
 /**
- * If the free space exceeds the reserve by less than this value, the broker removes the files of deleted segments
+ * If the free space is less than the reserve plus this value, the broker removes the files of deleted segments
  * immediately. Otherwise, the broker keeps these files for some time.
  */
 const spareBytes = 512 * 1024 * 1024;
@@ -47,9 +48,9 @@ export interface DiskSpaceState {
 }
 
 /**
- * Decides whether the disk counts as full, and whether the reserve file must exist. After the disk was full, the broker
- * accepts records again only when the free space exceeds the reserve by a quarter. Without this margin, the broker
- * could reject and accept records in quick alternation.
+ * Decides whether the disk counts as full, and whether the reserve file must exist. A full disk accepts records again
+ * only when the free space is 25 % larger than the reserve. Without this margin, the broker could switch rapidly
+ * between rejecting and accepting records.
  */
 export function decideDiskSpace(
   { isFull, hasReserveFile }: DiskSpaceState,
@@ -101,8 +102,8 @@ export class DiskSpaceMonitor {
       this.#check = this.#checkSpace().then(
         (nextMs) => this.#scheduleCheck(nextMs),
         (cause: unknown) => {
-          // If the disk returns an error, the broker continues to run and checks the free space again later, because no
-          // acknowledged record depends on this check.
+          // If the disk returns an error, the broker continues to run and checks the free space again later. This is
+          // safe because no acknowledged record depends on this check.
           if (cause instanceof DiskError) this.#scheduleCheck(checkIntervalMsMax);
           else onFatal(cause);
         },
@@ -189,15 +190,15 @@ export interface ReplicaStates {
 
 /**
  * Interval between two reports of the same replica while the disk is full. The controller removes a reported replica
- * from the in-sync replicas. If no producer writes to the partition, the replica lacks no records, and the leader adds
- * it to the in-sync replicas again. One report is therefore not enough.
+ * from the in-sync replicas. But in an idle partition, the replica stays up to date, so the leader adds it to the
+ * in-sync replicas again. One report is therefore not enough.
  */
 const reportAgainMs = 10_000;
 
 /**
  * Reports the replicas on a full disk to the controller, so that in-sync replicas on other brokers become the leaders.
- * If no other replica is in sync, the broker does not report its replica, which continues to serve reads. Each call of
- * `report` compares the current metadata with the disk state, so a lost report is repeated.
+ * If no other replica is in sync, the broker does not report its replica, and the replica continues to serve reads.
+ * Each call of `report` compares the current metadata with the disk state, so a lost report is repeated.
  */
 export class FullDiskReporter {
   readonly #brokerId: BrokerId;

@@ -23,7 +23,7 @@ export interface LogRepairerOptions {
   readonly key: TopicIdPartition;
   readonly log: PartitionLog;
   readonly eventLog: EventLog;
-  /** Brokers with another replica of the partition, beginning with the leader. */
+  /** The other brokers that have a replica of the partition. The leader comes first. */
   readonly sources: () => readonly BrokerId[];
   readonly read: (from: BrokerId, offset: Offset) => Promise<ReadBatchesResponse | undefined>;
   /**
@@ -35,7 +35,10 @@ export interface LogRepairerOptions {
 
 const repairReadBytes = 1024 * 1024;
 
-/** Result of one pass through the damaged log. `progress`: the pass repaired a part of the log or found more damage. */
+/**
+ * Result of one pass through the damaged log. `progress` means that the pass repaired a part of the log or found more
+ * damage.
+ */
 type RepairPass = 'complete' | 'progress' | 'no-progress';
 
 export class LogRepairer {
@@ -57,8 +60,8 @@ export class LogRepairer {
     if (before.length === 0) this.#isRead = (await this.#readAll()) || this.#isRead;
     const [range] = log.damaged;
     if (range === undefined) return this.#isRead ? 'complete' : 'no-progress';
-    // The log knows its damaged ranges now. The repair is complete when these ranges are repaired, even if the disk
-    // returns an error during the final read of the whole log.
+    // At this point, the damaged ranges of the log are known. The repair is complete when these ranges are repaired,
+    // even if the disk returns an error during the final read of the whole log.
     this.#isRead = true;
     return (await this.#repairFrom(range)) || before !== log.damaged ? 'progress' : 'no-progress';
   }
@@ -116,9 +119,9 @@ export class LogRepairer {
 }
 
 /**
- * Returns the first offset at which the other replica has no batch, or a different batch. If the other replica leads
- * the partition, the batches of this replica from this offset on were never committed. If the other
- * replica is a follower, a missing batch may still be committed, because a follower may lack committed batches.
+ * Returns the first offset at which the other replica has no batch, or a different batch. If the other replica is the
+ * leader, the local batches at or above this offset were never committed. If the other replica is a follower, a missing
+ * batch proves nothing, because a follower may lack committed batches.
  */
 function findDivergence(outcome: RepairOutcome, from: Offset): Offset | undefined {
   if (outcome.type === 'no-bytes') return outcome.at === from ? from : undefined;
@@ -212,15 +215,14 @@ export class ReplicaRepair {
     }
   }
 
-  /** Reports a read error, but not while the log is being closed, because read errors are then normal. */
+  /** Reports a read error. Errors that occur while the log is being closed are normal, and are not reported. */
   #reportReadFailure(cause: unknown): void {
     if (!this.#isOver) this.#options.onReadFailed(cause);
   }
 
   /**
-   * Repairs the log of this replica. Only a limited number of repairs run at the same time. After each attempt to
-   * repair a log, other repairs can run. Otherwise, a repair that finds no undamaged replica would block the repairs of
-   * other logs.
+   * Repairs the log of this replica. Only a limited number of repairs run at the same time. After each attempt, this
+   * repair lets other repairs run. Otherwise, a repair that cannot succeed would block the repairs of other logs.
    */
   async #run(repairer: LogRepairer): Promise<void> {
     const { clock, repairLimit, onRepaired } = this.#options;
@@ -253,7 +255,7 @@ export class ReplicaRepair {
   /** Rebuilds the producer table from the repaired log. Returns undefined if a part of the log still cannot be read. */
   async #replay(): Promise<ProducerTable | undefined> {
     const { log, view, limits, clock } = this.#options;
-    // Appends and truncations that are still running change the batches of the log, so the replay waits for their end.
+    // The replay waits until pending appends and truncations have finished, because they change the batches of the log.
     await log.flush();
     while (view.isTruncating && this.#canContinue()) await delay(clock, truncationPollMs);
     const producers = await replayProducers(log, limits);

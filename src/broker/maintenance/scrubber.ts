@@ -1,7 +1,7 @@
 /**
- * Reads all logs of a broker repeatedly at a low rate, to find a flipped bit in old data while other replicas still
- * have the undamaged records. The scrubber repairs nothing: if a read finds damage, the log reports the damage to the
- * replica driver, and the driver starts the repair.
+ * Reads all logs of a broker repeatedly at a low rate. The goal is to find a flipped bit in old data while other
+ * replicas still have the undamaged records. The scrubber repairs nothing. If a read finds damage, the log reports the
+ * damage to the replica driver, and the driver starts the repair.
  */
 import { ReadBuffer } from '../../base/read-buffer.ts';
 import type { Offset } from '../../base/positions.ts';
@@ -39,8 +39,8 @@ export class LogScrubber {
   #remaining: ScrubbedLog[] = [];
   #from: Offset | undefined;
   /**
-   * End of the log when its scan started. Without this limit, a log that grows quickly would delay the scan of all
-   * other logs.
+   * The log end offset at the start of the scan. Without this limit, a log that grows quickly would delay the scan of
+   * all other logs.
    */
   #upTo: Offset | undefined;
   #roundBeganMs = 0;

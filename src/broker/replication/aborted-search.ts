@@ -1,6 +1,6 @@
 /**
- * Finds the aborted transactions of a partition by their markers in the log. To save memory, the partition core stores
- * only the latest aborted transactions.
+ * Finds the aborted transactions of a partition by reading their markers from the log. To save memory, the partition
+ * core stores only the latest aborted transactions.
  */
 import type { Offset } from '../../base/positions.ts';
 import { ReadBuffer } from '../../base/read-buffer.ts';
@@ -27,14 +27,10 @@ interface SearchRange {
 /** A search reads the log in pieces of this size. */
 export const searchReadBytes = 1024 * 1024;
 /**
- * Maximum number of consumers for which the broker searches a log at the same time. Other consumers wait until one of
- * these searches ends.
+ * Maximum number of concurrent scans of one log. Each scan serves one consumer. Other consumers wait until a scan ends.
  */
 const scansMax = 16;
-/**
- * If a consumer does not continue its unfinished scan, another consumer can replace the scan after this number of
- * searches.
- */
+/** Another consumer can replace an unfinished scan if this many searches in a row have not used it. */
 const abandonedAfter = 100;
 
 /** The part of the log that the search has read for one consumer: from `from` up to `next`. */
@@ -49,9 +45,9 @@ interface Scan {
 }
 
 /**
- * A search reads the log until all transactions with records in the requested range have ended. Consumers read a log in
- * order, so the next search of the same consumer continues where the previous search has stopped. The broker therefore
- * reads the records of a long transaction only once for each consumer.
+ * A search finds the transactions in the requested range, and reads the log until all of them have ended. Consumers
+ * read a log in order, so each search continues the previous search of the same consumer. The broker therefore reads
+ * the records of a long transaction only once for each consumer.
  */
 export class AbortedSearch {
   readonly #log: ReadableLog;
@@ -100,8 +96,8 @@ export class AbortedSearch {
   }
 
   /**
-   * Returns the scan that continues at the offset `from`, or a new scan. Returns undefined if other consumers still
-   * need all scans.
+   * Returns the scan that continues at the offset `from`, or a new scan. Returns undefined if all scans are still in
+   * use by other consumers.
    */
   #scanAt(from: Offset): Scan | undefined {
     const { generation } = this.#log.position;

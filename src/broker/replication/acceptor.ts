@@ -37,8 +37,8 @@ export type PushProblem = { readonly at: number } & (
 );
 
 /**
- * Validates the batches of a push. The checksum of a batch does not cover its offset and its epoch, so the function
- * compares both values with the other batches and with the message. The returned batches share the memory of the
+ * Validates the batches of a push. The checksum of a batch does not include its offset or its epoch, so the function
+ * checks these two values against the other batches and the message. The returned batches share the memory of the
  * message.
  */
 export function checkPush(
@@ -115,8 +115,8 @@ export interface ReplicaAcceptorOptions {
 }
 
 /**
- * The acceptor writes one message to the event log for each peer and problem, and at most this number of messages in
- * total.
+ * The acceptor writes each problem of a peer to the event log only once. This constant limits the total number of these
+ * entries.
  */
 const refusedMax = 64;
 /**
@@ -139,8 +139,8 @@ interface Sender {
 
 /**
  * Accepts the replication streams of other brokers. The first message of a stream identifies the sender and its
- * registration. If the sender already has an open stream of the same kind (`hello.lane`), the sender has lost this
- * earlier stream, and the new stream replaces it.
+ * registration. A new stream replaces an open stream of the same sender and kind (`hello.lane`), because the sender has
+ * lost the earlier stream.
  */
 export class ReplicaAcceptor {
   readonly #options: ReplicaAcceptorOptions;
@@ -155,8 +155,8 @@ export class ReplicaAcceptor {
     this.#handlers({ peer, identity, stream, isClosed: false });
 
   /**
-   * Closes each stream that belongs to an earlier registration of one of the two brokers. Call this method after a
-   * metadata change and when the process stops.
+   * Closes each stream that belongs to an earlier registration of the sender or of this broker. Call this method after
+   * a metadata change and when the process stops.
    */
   closeStale(): void {
     for (const [call, { hello }] of this.#senders) {
@@ -205,8 +205,8 @@ export class ReplicaAcceptor {
     }
     const problem = this.#findProblem(hello);
     if (problem !== undefined) {
-      // The sender retries, because this broker or the sender may not have received the newest registrations yet.
-      // If the sender has connected to a wrong address, a retry cannot succeed, so the acceptor logs only this problem.
+      // The sender retries, because this broker or the sender may not have received the newest registrations yet. A
+      // retry cannot succeed if the sender has connected to a wrong address. The acceptor logs only this problem.
       if (problem.type === 'other-cluster' || problem.type === 'other-broker')
         this.#reportOnce(`${hello.from} ${problem.type}`, { peer: call.peer, from: hello.from, problem });
       closeOnce(call, this.#statusOf(problem));
@@ -265,8 +265,8 @@ export class ReplicaAcceptor {
   }
 
   #refuse(call: AcceptedCall, why: string): void {
-    // The event log gets only one message per host, because each attempt of the peer uses another port and can have
-    // another error.
+    // The event log gets only one message per host, because each attempt of the peer uses a different port and can fail
+    // with a different error.
     const { peer } = call;
     this.#reportOnce(`${peer.slice(0, peer.lastIndexOf(':'))} unreadable`, { peer, why });
     this.#close(call, statusOf('invalid-argument', `invalid replication stream: ${why}`));
@@ -292,8 +292,8 @@ export class ReplicaAcceptor {
     const sender = this.#senders.get(call);
     if (sender === undefined) return;
     this.#senders.delete(call);
-    // This broker must tell the sender about the lost stream before the replicas react to the loss and send new
-    // messages to the sender.
+    // This broker must first tell the sender about the lost stream. After that, the replicas may react to the loss and
+    // send new messages.
     this.#options.onStreamLost(sender.hello.from);
     this.#options.events.onLinkLost(sender.hello.from);
   }

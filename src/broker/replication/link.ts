@@ -1,7 +1,7 @@
 /**
- * A connection to another broker for one kind of messages: `tail`, `catch-up` or `control`. The connection opens on
- * demand and closes when it is idle. The machine of the other broker can disappear without closing the connection, so
- * the link requests acknowledgements and drops the connection after a timeout.
+ * A connection to another broker for one kind of message: `tail`, `catch-up` or `control`. The connection opens on
+ * demand and closes when it is idle. The machine of the other broker can disappear without closing the connection. The
+ * link therefore requests acknowledgements and drops the connection after a timeout.
  */
 import { assert } from '../../base/assert.ts';
 import type { Status } from '../../base/status.ts';
@@ -32,11 +32,11 @@ export interface ReplicaLinkOptions {
   readonly limits: ReplicaLinkLimits;
   readonly endpoint: string;
   readonly hello: ReplicaHello;
-  /** Called when a stream that flow control had blocked can send again. */
+  /** Called when flow control no longer blocks the stream. */
   readonly onRoom: () => void;
   /**
-   * Called when the connection was lost, but not after `close` or an idle timeout. `hasLostMessages` is true if
-   * messages were sent on the connection, because some of them may be lost.
+   * Called when the connection was lost, but not after `close` or an idle timeout. `hasLostMessages` is true if any
+   * messages were sent on the connection, because they may not have arrived.
    */
   readonly onLost: (status: Status | undefined, hasLostMessages: boolean) => void;
 }
@@ -55,7 +55,7 @@ class PeerConnection {
   sentBytes = 0;
   /** Number of bytes that were sent before the last request for an acknowledgement. */
   ackRequestedBytes = 0;
-  /** Number of bytes that the stream may send before the other broker grants further bytes (flow control). */
+  /** Size of the flow control window: the number of bytes that the stream may send without a window update. */
   readonly windowBytes: number;
   /** Number of bytes that this machine had sent to the network at the last check. */
   flushedBytes = 0;
@@ -89,7 +89,7 @@ export class ReplicaLink {
     return (this.#connection ?? this.#dial())?.numbers;
   }
 
-  /** Milliseconds until the link may connect again; 0 if the link may connect now. */
+  /** Milliseconds until the link may connect again, or 0 if it may connect now. */
   get redialInMs(): number {
     return Math.max(0, this.#redialAtMs - this.#options.clock.monotonicMs());
   }
@@ -193,9 +193,8 @@ export class ReplicaLink {
     const { creditBytes } = connection.stream;
     const leftBytes = connection.sentBytes + creditBytes - connection.windowBytes;
     // On a slow connection, the request for an acknowledgement waits behind data that was sent before it. The timeout
-    // therefore starts again whenever the other broker has accepted more data. Flow control lets this machine send
-    // `windowBytes` even if the other broker has crashed, so the last `windowBytes` that were sent do not count as
-    // accepted.
+    // therefore starts again whenever the other broker has accepted more data. The last `windowBytes` bytes do not
+    // count as accepted, because the link can send them even to a crashed broker.
     const takenBytes = Math.max(connection.acknowledgedBytes, leftBytes - connection.windowBytes);
     if (takenBytes > connection.acknowledgedBytes && connection.ackRequestedMs !== undefined)
       connection.ackRequestedMs = nowMs;
@@ -222,7 +221,7 @@ export class ReplicaLink {
     } else this.#closeIdle(connection);
   }
 
-  /** Closes an idle connection: ends the stream, and closes the channel after a timeout at the latest. */
+  /** Closes an idle connection: ends the stream, and closes the channel after `ackTimeoutMs`. */
   #closeIdle({ stream, channel }: PeerConnection): void {
     this.#detach();
     if (stream.creditBytes > 0) stream.send(this.#options.codec.encodeClose());

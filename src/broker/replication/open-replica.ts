@@ -34,7 +34,7 @@ export interface ReplicaOptions {
    * True if the disk contains all writes of the previous broker process, including the writes that were not flushed.
    */
   readonly areUnflushedWritesKept: boolean;
-  /** State from before the log was closed; undefined if this process has never opened the log. */
+  /** The state that the log had before it was closed. It is undefined if this process has never opened the log. */
   readonly reopenState: ReopenState | undefined;
 }
 
@@ -115,7 +115,7 @@ export async function replayProducers(log: PartitionLog, limits: PartitionLimits
 
 /**
  * A log that was closed for one of these reasons has lost no data, and the broker tries to open the log again. The
- * broker waits longer after a read error than after a full disk, because more reads can make a disk problem worse.
+ * delay is longer after a read error than after a disk-full error, because more reads can make a disk problem worse.
  */
 export const logCloseReasons = {
   full: {
@@ -132,7 +132,9 @@ export const logCloseReasons = {
 
 type LogCloseReason = keyof typeof logCloseReasons;
 
-/** Returns undefined if the contents of the disk are unknown after the failure; the broker then has to stop. */
+/**
+ * Returns undefined if the contents of the disk are unknown after the failure. In that case, the broker has to stop.
+ */
 export function logCloseReason(cause: unknown): LogCloseReason | undefined {
   if (isOutOfSpace(cause)) return 'full';
   const error = findDiskError(cause);

@@ -35,7 +35,7 @@ export interface ReplicaPeers {
   send(to: BrokerId, key: TopicIdPartition, message: Exclude<PartitionMessage, PushMessage>): void;
   /**
    * Calls `read` only when the connection can send more bytes, so only a few messages are in memory. The promise
-   * resolves with false if the broker cannot be reached.
+   * resolves to false if the broker cannot be reached.
    */
   push(
     to: BrokerId,
@@ -57,8 +57,8 @@ export interface ReplicaPeerEvents {
 }
 
 /**
- * In the messages of a stream, numbers stand for partitions, because a number is much shorter than a topic id. The
- * first frame that uses a new number also tells the receiver which partition the number stands for.
+ * The messages of a stream identify each partition by a number, because a number is much shorter than a topic id. When
+ * a frame uses a number for the first time, the frame also contains the partition for this number.
  */
 export class AssignedPartitionNumbers {
   readonly #numbers = new Map<TopicId, Map<number, number>>();
@@ -70,9 +70,9 @@ export class AssignedPartitionNumbers {
   }
 
   /**
-   * Call this method before each frame. If the stream may have too few unused numbers for the partitions of the frame,
-   * the method removes all assignments, and the sender assigns the numbers again. The sender must not reuse a number
-   * for another partition within a frame.
+   * Call this method before each frame. If fewer than `partitionsMax` unused numbers remain, the method removes all
+   * assignments. The sender then assigns the numbers again. The sender must not reuse a number for another partition
+   * within a frame.
    */
   beginFrame(partitionsMax: number): void {
     assert(partitionsMax <= this.#numbersMax, 'a frame must not contain more partitions than a stream has numbers', {
@@ -85,7 +85,7 @@ export class AssignedPartitionNumbers {
 
   /**
    * Returns the number of the partition. If the partition had no number yet, the method also adds the number to
-   * `newNumbers`, which the next frame must contain.
+   * `newNumbers`. The next frame must include this list.
    */
   numberOf(key: TopicIdPartition, newNumbers: PartitionNumber[]): number {
     const known = this.#numbers.get(key.topicId)?.get(key.partition);

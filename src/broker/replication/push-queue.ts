@@ -1,6 +1,6 @@
 /**
- * Sends batches to one other broker over one connection, in the order of the calls of `add`. The queue reads batches
- * only when the connection accepts more data, so only a few messages are in memory, even if many partitions send
+ * Sends batches to one other broker over one connection, in the order in which they were added. The queue reads batches
+ * only when the connection accepts more data. As a result, few messages are in memory, even if many partitions send
  * batches.
  */
 import { RingQueue } from '../../base/queue.ts';
@@ -16,7 +16,7 @@ export interface PushQueueOptions {
   readonly codec: ReplicaCodec;
   readonly link: ReplicaLink;
   readonly rateLimiter: RateLimiter;
-  /** Maximum length of the queue. If the queue is full, a push fails like a push to an unreachable broker. */
+  /** Maximum length of the queue. If the queue is full, a push fails as if the broker were unreachable. */
   readonly pushesMax: number;
   /** Called if the link cannot connect or the queue is full. */
   readonly onUnreachable: () => void;

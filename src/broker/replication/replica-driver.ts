@@ -1,6 +1,6 @@
 /**
- * Driver of one replica: passes requests, messages, metadata and time to the partition core, and performs the effects
- * that the core returns, such as appends to the log and messages to other brokers.
+ * Driver of one replica. It passes requests, messages, metadata and time to the partition core. It also performs the
+ * effects that the core returns, such as appends to the log and messages to other brokers.
  */
 import { assert, InvariantError, type FaultError } from '../../base/assert.ts';
 import type { BrokerId, TopicIdPartition } from '../../base/ids.ts';
@@ -52,7 +52,7 @@ type LatestEvent = Extract<
 export class LatestEventQueue {
   readonly #clock: Pick<Clock, 'callSoon'>;
   readonly #submit: (event: PartitionEvent) => Result<void, SubmitProblem>;
-  /** The latest event of each type that waits because the queue of the driver was full, oldest event first. */
+  /** Events that did not fit into the driver's queue, oldest first. Only the latest event of each type is kept. */
   readonly #pending = new Map<LatestEvent['type'], LatestEvent>();
 
   constructor(clock: Pick<Clock, 'callSoon'>, submit: (event: PartitionEvent) => Result<void, SubmitProblem>) {
@@ -67,7 +67,7 @@ export class LatestEventQueue {
       if (submitted.ok || submitted.problem === 'stopped') return;
       this.#retryLater();
     }
-    // The deletion is necessary to move the event to the end of the map. The core then receives the latest events in
+    // Deleting the old entry moves the event to the end of the map, so that the core receives the latest events in
     // order. For example, if the log finds new damage after a repair, the core first receives the event for the repair.
     this.#pending.delete(event.type);
     this.#pending.set(event.type, event);
@@ -85,9 +85,9 @@ export class LatestEventQueue {
 }
 
 /**
- * Removes all records from the offset `end` on. The promise resolves when the remaining log is durable. After
- * compaction, the offset `end` can lie within a placeholder batch, which replaces several removed batches. The function
- * then removes the whole placeholder batch, and writes a shorter placeholder batch that ends at `end`.
+ * Removes all records at or above the offset `end`. The promise resolves when the remaining log is durable. After
+ * compaction, the offset `end` can lie within a placeholder batch, which replaces several removed batches. In that
+ * case, the function replaces the placeholder with a shorter one that ends at `end`.
  */
 async function truncateLog(log: PartitionLog, end: Offset): Promise<void> {
   const placeholder = await findPlaceholderAt(log, end);
@@ -104,7 +104,7 @@ async function findPlaceholderAt(
 ): Promise<{ readonly leaderEpoch: LeaderEpoch; readonly maxTimestampMs: number } | undefined> {
   if (end <= log.localLogStartOffset) return undefined;
   const read = await log.read({ from: offset(end - 1), bytesMax: 1, check: 'whole' }).catch(ignoreLogFault);
-  // An unreadable or missing batch is not a placeholder batch of compaction.
+  // An unreadable or missing batch does not count as a compaction placeholder.
   if (read?.ok !== true || read.value.ownedBytes.length === 0) return undefined;
   const header = new BatchHeader(read.value.ownedBytes);
   if (!isPlaceholder(header) || header.nextOffset <= end) return undefined;
@@ -146,13 +146,15 @@ export interface ReplicaDriverOptions extends ReplicaOptions {
   readonly repairLimit: Semaphore;
   readonly appendStats: AppendStats;
   readonly watch?: PartitionWatch | undefined;
-  /** Called when the log has failed. The replica then takes no part in replication. */
+  /** Called when the log has failed. After that, the replica no longer takes part in replication. */
   readonly onLogFailed: () => void;
   readonly onBug: (bug: unknown) => void;
 }
 
 const immediately: Schedule = { kind: 'now' };
-/** Leader epoch in a report that a replica works again. The controller accepts any leader epoch in such a report. */
+/**
+ * The leader epoch for reports with the reason `repaired`. The controller accepts any leader epoch in these reports.
+ */
 export const leaderEpochZero = leaderEpoch(0);
 const logLane: Schedule = { kind: 'lane', lane: 'log' };
 /** After a restart, the broker replays at most this number of bytes to rebuild the producer state. */
@@ -224,7 +226,7 @@ export class ReplicaDriver {
 
   static async open(options: ReplicaDriverOptions): Promise<Result<ReplicaDriver, OpenProblem>> {
     const { disk, path, clock, settings, brokerId, brokerEpoch, limits } = options;
-    // The log is already durable after its opening, so it reports no progress before the driver exists.
+    // A log that has just been opened is already durable, so it reports no progress before the driver exists.
     const opened: { driver?: ReplicaDriver } = {};
     const replica = await openReplica(options, {
       on: disk,
@@ -272,8 +274,8 @@ export class ReplicaDriver {
   }
 
   /**
-   * If the only problem is that unused files could not be removed, the log continues to work, and the next start of the
-   * broker removes these files.
+   * The log continues to work if it only failed to remove unused files. The broker removes these files at its next
+   * start.
    */
   onFault(fault: FaultError): void {
     if (this.log.failure !== undefined) this.logFailed();
@@ -291,7 +293,7 @@ export class ReplicaDriver {
     this.#options.onLogFailed();
   }
 
-  /** A read error does not stop the broker, because other logs and appends to this log can still work. */
+  /** A read error does not stop the broker, because the other logs and the appends to this log may still work. */
   #onReadFailed(cause: unknown): void {
     if (cause instanceof InvariantError) return this.#options.onBug(cause);
     this.#options.eventLog.emit('error', 'could not read records from a log', { ...this.key, cause: String(cause) });
@@ -390,8 +392,8 @@ export class ReplicaDriver {
   }
 
   /**
-   * Returns undefined while the log is being truncated, because the producer state may still contain batches that the
-   * truncation removes.
+   * Returns undefined while the log is being truncated, because the producer state may still contain the truncated
+   * batches.
    */
   #encodeProducers(): Uint8Array | undefined {
     const { view } = this;

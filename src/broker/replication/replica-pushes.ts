@@ -18,7 +18,7 @@ import type { PushLane, ReplicaPeers } from './protocol.ts';
 import { ProduceLatency } from './throttle.ts';
 
 /**
- * Maximum size of the cached batches of one log, equal to the receive window of a follower (`followerWindowBytes`). If
+ * Maximum size of the cached batches of one log. It equals the receive window of a follower (`followerWindowBytes`). If
  * a follower needs batches that are no longer in the cache, the leader reads them from disk.
  */
 const logBytesMax = 4 * 1024 * 1024;
@@ -32,8 +32,8 @@ export class AppendStats {
   readonly produceLatency = new ProduceLatency();
   totalBytes = 0;
   /**
-   * Number of bytes that were appended to partitions that this broker leads, while a replica was not in sync. Replicas
-   * that catch up must also receive these bytes.
+   * Number of bytes that this broker appended as leader to partitions with an out-of-sync replica. Replicas that catch
+   * up must also receive these bytes.
    */
   catchUpBytes = 0;
   /**
@@ -83,8 +83,7 @@ export class RecentBatches {
       if (last !== undefined && last.nextOffset !== batch.baseOffset) this.clear();
       while (this.#bytes + length > logBytesMax && this.#batches.length > 0) this.#drop(1);
       if (length > logBytesMax || !this.#appended.reserve(length)) {
-        // This batch does not fit into the cache. The cache removes all batches before it, because there must be no gap
-        // between cached batches.
+        // This batch does not fit into the cache. All earlier batches are removed, because the cache must have no gaps.
         this.clear();
         continue;
       }
@@ -93,7 +92,7 @@ export class RecentBatches {
     }
   }
 
-  /** Returns the cached batches from the offset `from` on, or undefined if the batches must be read from disk. */
+  /** Returns the cached batches starting at the offset `from`, or undefined if the batches must be read from disk. */
   find({
     from,
     bytesMax,
@@ -147,9 +146,9 @@ export class RecentBatches {
 }
 
 /**
- * The leader waits for this time before it sends a high watermark without batches, because the next push often follows
- * soon and also contains the high watermark. Without this delay, half of all messages between replicas contained only a
- * high watermark. Consumers that read from a follower wait up to this time longer for new records.
+ * Delay before the leader sends a high watermark without batches. The next push often follows soon, and it also
+ * contains the high watermark. Without this delay, half of all messages between replicas contained only a high
+ * watermark. The delay adds to the latency of consumers that read from a follower.
  */
 const positionsDelayMs = 5;
 
@@ -230,9 +229,9 @@ export class ReplicaPushes {
   }
 
   /**
-   * Sends the high watermark through the queue of the pushes. If the high watermark overtook a push, the follower
-   * would assume that the push was lost. A newer high watermark replaces an older high watermark in the queue,
-   * so the queue for a slow follower does not grow.
+   * Sends the high watermark through the same queue as the pushes. If the high watermark overtook a push, the follower
+   * would assume that the push was lost. A newer high watermark replaces an older high watermark in the queue, so the
+   * queue for a slow follower does not grow.
    */
   sendPositions(to: BrokerId, message: PushMessage): Outcome<PartitionEvent> {
     this.#recentBatches.dropBelow(this.#options.view.highWatermark);
@@ -273,13 +272,14 @@ export class ReplicaPushes {
    */
   async #read(effect: PushEffect): Promise<PushMessage | undefined> {
     const { log, onDamage, onReadFailed, view } = this.#options;
-    // The follower may have started a new session while this push was queued, and would then drop the push.
+    // The follower may have started a new session while this push was in the queue. In that case, it would drop the
+    // push.
     if (this.#isOver || !view.isCurrentSession(effect.to, effect)) return undefined;
     const { from, bytesMax } = effect;
     const recent = this.#recentBatches.find(effect);
     const recentEnd = recent?.at(-1)?.nextOffset;
     if (recent !== undefined && recentEnd !== undefined) return pushMessage(effect, recent, recentEnd);
-    // The batches were cached when the push was queued, and the log file may not contain them yet.
+    // The batches were in the cache when the push entered the queue, so they may not be in the log file yet.
     if (from >= log.position.written) await this.#written;
     const read = await log.read({ from, bytesMax, check: 'whole' }).catch(onReadFailed);
     if (read === undefined) return undefined;

@@ -106,7 +106,8 @@ export class ReplicaRequests implements PartitionHandle {
   produce(request: ProduceArguments, onOutcome: (outcome: ProduceOutcome) => void): void {
     const { acks, ownedBatch, leaderEpoch, deadlineMs, client, verification, transactionStart } = request;
     const { expectedEndOffset, isOwnerUnverified } = request;
-    // If this replica is not the leader, the client needs the address of the leader, and not an error about the disk.
+    // If this replica is not the leader, the client needs the address of the leader rather than an error about the
+    // disk.
     if (this.#options.disk.isFull && this.#options.view.role === 'leader' && request.usesDiskReserve !== true)
       return onOutcome({ type: 'refused', problem: { type: 'disk-full' } });
     const requestId = this.#nextId();
@@ -217,10 +218,7 @@ export class ReplicaRequests implements PartitionHandle {
     }
   }
 
-  /**
-   * Produce requests that have no response yet get an unknown outcome, because other replicas may still commit their
-   * batches.
-   */
+  /** Unanswered produce requests get an unknown outcome, because other replicas may still commit their batches. */
   close(): void {
     this.#isOver = true;
     for (const requestId of this.#produces.keys())
@@ -341,14 +339,14 @@ export class ReplicaRequests implements PartitionHandle {
   }
 
   /**
-   * Finds the record with the latest timestamp in the log. If clients cannot read this record, because it was deleted
-   * or is not committed yet, a binary search finds the latest timestamp of the records that clients can read.
+   * Finds the record with the latest timestamp in the log. Clients cannot read this record if it is deleted or not
+   * committed yet. In that case, a binary search finds the latest timestamp among the readable records.
    */
   async #findLatestTime(below: Offset, answer: FoundOffset): Promise<ListOffsetOutcome> {
     let latest: ListOffsetOutcome = { ...answer, offset: undefined };
     let wantedMs = this.#options.log.maxTimestampMs;
-    // Invariant of the binary search: clients can read a record with the timestamp `foundMs` or a later timestamp, but
-    // no record with the timestamp `missingMs` or a later timestamp.
+    // Invariant of the binary search: the latest timestamp among the readable records is at least `foundMs`, and less
+    // than `missingMs`.
     let foundMs = -1;
     let missingMs = wantedMs + 1;
     while (foundMs + 1 < missingMs) {

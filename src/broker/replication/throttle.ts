@@ -12,13 +12,13 @@ export class ProduceLatency {
   count = 0;
   /** Number of requests that were much slower than the estimate. Without catch-up, such requests are rare. */
   slowCount = 0;
-  /** Estimated 90th percentile of the latency; 0 before the first measurement. */
+  /** Estimated 90th percentile of the latency. The value is 0 before the first measurement. */
   normalP90Ms = 0;
   #adjustedAtMs = 0;
   #countBefore = 0;
-  /** Number of requests since the last adjustment that were slower than the estimate. */
+  /** Number of requests that were slower than the estimate, counted since the last adjustment. */
   #aboveCount = 0;
-  /** Before this time, catch-up may still increase the latency, so the estimate does not change. */
+  /** The estimate does not change before this time, because catch-up may still affect the latency. */
   #normalFromMs = 0;
 
   observe(latencyMs: number, nowMs: number): void {
@@ -53,7 +53,10 @@ const slowRatio = 1.3;
 const requestsMin = 20;
 const adjustIntervalMs = 1000;
 
-/** After a pause, the sender may immediately send the number of bytes that the rate limit allows in this time. */
+/**
+ * After a pause, the sender may send a burst. The maximum size of the burst is the rate limit multiplied by this
+ * duration.
+ */
 const burstMs = 100;
 
 /** The rate limit can change while a message waits, so the sender checks it again after this time. */
@@ -61,7 +64,7 @@ export const throttleCheckMsMax = 1_000;
 
 /**
  * Limits the number of bytes that are sent per second. The size of a message is known only when the message is sent, so
- * each message delays the next message, and not itself.
+ * the delay for its bytes applies to the next message.
  */
 export class RateLimiter {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
@@ -69,8 +72,8 @@ export class RateLimiter {
   /** Number of bytes sent since the start of the broker. */
   sentBytes = 0;
   /**
-   * Number of bytes that were sent too early according to the rate limit, at the time `#updatedMs`. A negative number
-   * is unused capacity.
+   * Number of bytes sent in excess of the rate limit, calculated at `#updatedMs`. A negative number means unused
+   * capacity.
    */
   #excessBytes = 0;
   #updatedMs = Number.NEGATIVE_INFINITY;
@@ -107,18 +110,18 @@ export class RateLimiter {
 
 const appendedRatioMin = 1.5;
 /**
- * The rate of catch-up begins with this fraction of the configured maximum, and never falls below this fraction. This
- * fraction is so low that it has no effect on produce latency.
+ * The initial and lowest catch-up rate, as a fraction of the configured maximum. This rate is too low to affect the
+ * produce latency.
  */
 const shareMin = 1 / 32;
 /**
- * The rate of catch-up never falls below this fraction of the configured maximum while a replica catches up whose
+ * The lowest rate for an urgent catch-up, as a fraction of the configured maximum. A catch-up is urgent if the
  * partition would reject writes after the failure of one more replica.
  */
 const urgentShareMin = 1 / 4;
 /**
  * Factors by which the rate changes each second. Until its first decrease, the rate grows by the factor
- * `firstIncrease`, and later by the smaller factor `increase`.
+ * `firstIncrease`. After that, it grows by the smaller factor `increase`.
  */
 const firstIncrease = 1.5;
 const increase = 1.1;
@@ -129,15 +132,13 @@ const slowShareMax = 0.1;
  * Weight of the latest second in the moving average of slow requests. A single slow second therefore has little effect.
  */
 const lastSecondWeight = 0.4;
-/** Weight of one request in the moving average of slow requests, if the latest second had few requests. */
+/** If the latest second had few requests, each request has this weight in the moving average of slow requests. */
 const requestWeight = 0.01;
-/**
- * After the rate of catch-up has decreased, the previous, higher rate can still affect produce latency for this time.
- */
+/** How long the old catch-up rate can still affect the produce latency after the rate has decreased. */
 const settlingMs = 3_000;
 /**
- * When the measurements of the catch-up rate cover this time, their weight is halved, so that newer measurements count
- * more.
+ * When the measurements of the catch-up rate reach this total duration, their weight is halved. Newer measurements
+ * therefore count more.
  */
 const measuredMsMax = 60_000;
 
@@ -157,8 +158,8 @@ export interface CatchUpThrottleOptions {
  * Limits the rate at which a broker sends data to replicas that catch up. Without a limit, a replica that is gigabytes
  * behind would use the disk and the processor that producers need. While produce latency is normal, the rate increases
  * up to the configured maximum. While produce latency is higher than normal, the rate decreases. The rate never falls
- * below a fraction of the maximum, or below 1.5 times the rate of new records in the partitions of the replicas that
- * catch up. Otherwise, the replicas would never catch up.
+ * below a fixed fraction of the maximum. The limit is also at least 1.5 times the rate at which the partitions of these
+ * replicas grow. Otherwise, the replicas would never catch up.
  */
 export class CatchUpThrottle {
   readonly #options: CatchUpThrottleOptions;
@@ -169,8 +170,7 @@ export class CatchUpThrottle {
   #slowShare = 0;
   #hasDecreased = false;
   /**
-   * Number of bytes that the broker has sent to replicas that catch up, and the time in which it has sent them. Pauses
-   * do not count.
+   * Amount of catch-up data that the broker has sent, and the time for sending it. The time does not include pauses.
    */
   #measured = { bytes: 0, ms: 0 };
 
@@ -182,7 +182,7 @@ export class CatchUpThrottle {
 
   /**
    * Current rate limit for replicas that catch up. The limit is adjusted at most once per second, and only while this
-   * broker sends records to replicas that catch up.
+   * broker sends catch-up data.
    */
   get bytesPerSecond(): number {
     const { clock, bytesPerSecondMax } = this.#options;
@@ -192,8 +192,8 @@ export class CatchUpThrottle {
   }
 
   /**
-   * `measuredBytesPerSecond` is the average rate at which this broker has recently sent data to replicas that catch up.
-   * The rate is undefined until the broker has sent such data.
+   * `measuredBytesPerSecond` is the average rate at which this broker has recently sent catch-up data. The rate is
+   * undefined before the first catch-up.
    */
   get rate(): { readonly bytesPerSecondMax: number; readonly measuredBytesPerSecond: number | undefined } {
     const { bytes, ms } = this.#measured;
@@ -228,8 +228,8 @@ export class CatchUpThrottle {
     this.#adjustedAtMs += passedMs;
     this.#appendedPerSecond = (1000 * (now.appended - before.appended)) / passedMs;
     if (passedMs >= 5 * adjustIntervalMs) {
-      // After a pause, the rate begins again with its lowest value, because the previous rate may now delay the
-      // producers more than before the pause.
+      // After a pause, the rate restarts at its lowest value, because the previous rate may now delay the producers
+      // more than before the pause.
       this.#share = shareMin;
       this.#slowShare = 0;
       this.#hasDecreased = false;

@@ -1,7 +1,7 @@
 /**
  * Exchanges messages with the replicas on other brokers. Batches and control messages use separate connections, so that
- * batches do not delay acknowledgements. If a broker cannot be reached, the transport drops the messages to this
- * broker, because replicas repeat them.
+ * batches do not delay acknowledgements. If a broker cannot be reached, the transport drops the messages for that
+ * broker. This is safe because replicas repeat lost messages.
  */
 import type { BrokerEpoch, Offset } from '../../base/positions.ts';
 import { topicIdPartitionText, type BrokerId, type TopicIdPartition } from '../../base/ids.ts';
@@ -141,8 +141,8 @@ export class ReplicaTransport implements ReplicaPeers {
   }
 
   /**
-   * Closes each connection that belongs to an earlier registration of one of the two brokers. Call this method after a
-   * metadata change.
+   * Closes each connection that belongs to an earlier registration of this broker or of the other broker. Call this
+   * method after a metadata change.
    */
   closeStale(): void {
     for (const [broker, connections] of this.#connections)

@@ -1,7 +1,7 @@
 /**
- * A marker file in the folder of a log shows that the log may contain acknowledged records that were not flushed (P11).
- * The topic config `durability` does not show this reliably, because it can change while the broker is down. Until the
- * marker exists, the partition core acknowledges records only after a flush.
+ * If the folder of a log has a marker file, the log may contain acknowledged but unflushed records (P11). The topic
+ * config `durability` does not show this reliably, because it can change while the broker is down. Until the marker
+ * exists, the partition core acknowledges records only after a flush.
  */
 import { InvariantError } from '../../base/assert.ts';
 import type { PartitionMetadata } from '../../partition/metadata.ts';
@@ -47,9 +47,9 @@ export class UnflushedMarker {
   }
 
   /**
-   * Creates the marker file if the topic uses `durability=replicated`, and otherwise removes it. The marker file stays
-   * while this replica may have lost records. Without the file, the broker would treat the log as complete at a later
-   * start.
+   * Creates the marker file if the topic uses `durability=replicated`, and otherwise removes it. However, the file is
+   * kept as long as this replica may have lost records. Without the file, the broker would treat the log as complete at
+   * a later start.
    */
   update(): void {
     const { view, log, disk, folder, onFault } = this.#options;

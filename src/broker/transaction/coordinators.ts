@@ -1,6 +1,6 @@
 /**
- * The coordinators of transactional producers on this broker: one for each partition of the internal topic
- * `__transactions` that this broker leads. `src/transaction/README.md` describes the protocol.
+ * The coordinators of transactional producers on this broker. Each partition of the internal topic `__transactions` has
+ * one coordinator, which runs on the leader of the partition. `src/transaction/README.md` describes the protocol.
  */
 import { topicIdPartitionText, type BrokerId, type ClusterId, type TopicIdPartition } from '../../base/ids.ts';
 import type { LeaderEpoch } from '../../base/positions.ts';
@@ -86,9 +86,8 @@ export interface TransactionCoordinators {
    */
   commitOffsets(command: CommitInTransaction, cancelled: AbortSignal): Promise<GroupOutcome>;
   /**
-   * Resolves when all partitions and groups of the producer's last transaction know whether it was committed or
-   * aborted. If it was committed, consumers can then read the records of the transaction. Resolves after one second
-   * at the latest.
+   * Resolves when all partitions and groups of the producer's last transaction have received its outcome. After that,
+   * consumers can read the records of a committed transaction. The method waits for at most one second.
    */
   waitUntilApplied(transactionalId: string): Promise<void>;
 }
@@ -119,9 +118,12 @@ const transactionEvents: CoordinatorEvents<TransactionCommand, TransactionEvent>
 const retryMs = 20;
 const retryMsMax = 1_000;
 const verificationsMax = 4;
-/** Maximum time for which a request waits for the markers of a transaction, because a partition may have no leader. */
+/**
+ * Maximum time for which a request waits for the markers of a transaction. The limit is needed because a partition may
+ * have no leader.
+ */
 const appliedWaitMsMax = 1_000;
-/** To end transactions, this broker sends at most this number of requests to one other broker at the same time. */
+/** Maximum number of concurrent requests that this broker sends to one other broker to end transactions. */
 const endingMax = 256;
 const ownersMax = 50_000;
 
@@ -139,8 +141,9 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   /** Unanswered requests for the state of a transaction. The keys contain the producer and the participant. */
   readonly #checks = new Map<string, Promise<CheckedTransaction | undefined>>();
   /**
-   * Transactional ids that a coordinator has confirmed. The keys contain the producer and the participant. Otherwise, a
-   * check for another partition could let a later batch overtake a batch that waits for its check.
+   * Transactional ids that a coordinator has confirmed. The keys contain the producer and the participant. Without the
+   * participant in the key, a batch could skip its check because of a check for another partition. The batch could
+   * overtake an earlier batch that is still waiting.
    */
   readonly #owners = new Map<string, string>();
   /** One semaphore for each destination, so that a broker that does not respond delays only its own partitions. */
@@ -186,7 +189,7 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
    * Asks the transaction coordinator whether a transaction is open. If several batches of a producer need the answer at
    * the same time, they share one request. With separate requests, a later batch could reach the partition before an
    * earlier batch. If the shared request began before the transaction, the coordinator may not have known the
-   * transaction yet. The method then asks again.
+   * transaction yet. In that case, the method asks again.
    */
   async check(request: Omit<CheckTransaction, 'type' | 'openSince'>): Promise<CheckedTransaction | undefined> {
     const { producerEpoch, transactionalId = '' } = request;
@@ -221,8 +224,8 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
         cancelled,
       );
       const isUnverified = outcome.type === 'refused' && outcome.problem.type === 'unverified-transaction';
-      // If the previous transaction of the producer has ended since the verification, the verification is no longer
-      // valid. This method then verifies the transaction again.
+      // A verification becomes invalid when the previous transaction of the producer ends. In that case, this method
+      // verifies the transaction again.
       if (!isUnverified || attempts === verificationsMax) return outcome;
       const producer = { producerId, producerEpoch, transactionalId };
       const checked = await this.check({ ...producer, participant: groupId, addsParticipant });
@@ -269,7 +272,8 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
 
   /**
    * The first request of a transaction usually arrives before the previous transaction has ended in all its
-   * participants. The request waits for this end, because a client would retry a rejected request only after a backoff.
+   * participants. The broker lets the request wait. If the broker rejected the request, the client would retry only
+   * after a backoff.
    */
   async #request(
     coordinator: CoordinatorPartition | undefined,
@@ -382,8 +386,8 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
 
   /**
    * Repeats the request until the participant has ended the transaction. The function must not end a later transaction
-   * of the producer (T4): another coordinator may already have ended this transaction, and the producer may have begun
-   * the next transaction.
+   * of the producer (T4). This could happen if another coordinator has already ended this transaction, and the producer
+   * has begun the next one.
    */
   async #sendOutcomeTo(
     coordinator: ActiveCoordinator,

@@ -1,8 +1,8 @@
 /**
  * Ends transactions whose marker is missing (T9). An unclean election can remove the marker of a transaction that the
- * coordinator has already completed. In the log of the partition leader, the transaction is then open again, and
- * consumers would wait for its end forever. The leader therefore asks the coordinator about every transaction that is
- * open for a long time. A group coordinator does the same for offsets that wait for the end of a transaction.
+ * coordinator has already completed. As a result, the transaction is open again in the log of the partition leader, and
+ * consumers would wait forever for it to end. The leader therefore asks the coordinator about every transaction that
+ * has been open for a long time. A group coordinator does the same for offsets that wait for the end of a transaction.
  */
 import { topicIdPartitionText, type ClusterId } from '../../base/ids.ts';
 import { leaderEpoch as toLeaderEpoch, offset, type Offset } from '../../base/positions.ts';
@@ -32,7 +32,7 @@ export interface HangingTransactionsOptions {
 
 const checkIntervalMs = 10_000;
 /**
- * When a transaction has been open for this time, the leader asks the coordinator about it. The leader repeats the
+ * When a transaction has been open for this duration, the leader asks the coordinator about it. The leader repeats the
  * request at this interval while the transaction stays open.
  */
 const hangingMs = 60_000;
@@ -97,7 +97,8 @@ export class HangingTransactions {
   async #resolveOffsets(pending: PendingOffsets): Promise<void> {
     const { check, groups, eventLog } = this.#options;
     const { groupId, producerId, producerEpoch, transaction } = pending;
-    // Without `openSince`, the state would be `fenced` while the outcome for an earlier epoch is still on its way.
+    // The outcome for an earlier epoch may not have arrived yet. Without `openSince`, the state would be `fenced` in
+    // that case.
     const checked = await check({ producerId, producerEpoch, participant: groupId, openSince: offset(0) });
     if ((checked?.state !== 'none' && checked?.state !== 'unknown') || this.#isOver) return;
     eventLog.emit('warn', 'discarding the offsets of a transaction that is no longer open', { ...pending });
@@ -113,8 +114,8 @@ export class HangingTransactions {
     // If the coordinator knows the producer, only the coordinator may end the transaction.
     if (checked?.state !== 'unknown' || leaderEpoch === undefined || this.#isOver) return;
     eventLog.emit('warn', 'aborted a transaction, because its producer no longer exists', { ...key, ...open });
-    // No coordinator knows the producer, so the marker has the epoch of the latest coordinator that wrote a marker to
-    // this partition.
+    // No coordinator knows the producer, so the new marker reuses the latest coordinator epoch that this partition has
+    // stored for the producer id.
     const coordinatorEpoch = toLeaderEpoch(view.transactions.coordinatorEpochOf(producerId));
     const producer = { producerId, producerEpoch, transaction: 0, coordinatorEpoch };
     await applyOutcome({

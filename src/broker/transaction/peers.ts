@@ -1,6 +1,6 @@
 /**
- * Calls of odradek.internal.v1.TransactionService between brokers. A call without a valid response has an unknown
- * outcome, and the caller repeats the call.
+ * Calls of odradek.internal.v1.TransactionService between brokers. If a call gets no valid response, its outcome is
+ * unknown, and the caller retries.
  */
 import type { BrokerId } from '../../base/ids.ts';
 import { ok, refused } from '../../base/result.ts';
@@ -15,8 +15,8 @@ export const checkTransactionMethod = 'odradek.internal.v1.TransactionService/Ch
 export const applyOutcomeMethod = 'odradek.internal.v1.TransactionService/EndTransaction';
 
 /**
- * Maximum duration of a call. The limit is long, because the partition leader may have to wait until an unreachable
- * follower has left the in-sync replicas.
+ * Maximum duration of a call. The limit is high, because the partition leader may first have to remove an unreachable
+ * follower from the in-sync replicas.
  */
 export const transactionCallMsMax = 10_000;
 

@@ -1,6 +1,6 @@
 /**
  * The compression codecs and their numbers in Kafka's format. If the release of Node.js has no Zstandard, the process
- * uses a WebAssembly build of Zstandard. The process loads Zstandard at the first use, because most processes do not
+ * uses a WebAssembly build of Zstandard. The process loads Zstandard only on first use, because most processes never
  * need it.
  */
 import { assertUnreachable } from '../../base/assert.ts';
@@ -46,8 +46,8 @@ export function findCodec(name: CompressingCodec): CodecRoutines | undefined {
 }
 
 /**
- * Test data, to check an implementation of Zstandard before its first use: the text "Odradek", compressed with the
- * command-line program `zstd`.
+ * The text "Odradek", compressed with the command-line program `zstd`. This frame is used to test an implementation of
+ * Zstandard before its first use.
  */
 const knownFrame = Buffer.from('28b52ffd04583900004f64726164656b7fdbe03e', 'hex');
 const knownText = 'Odradek';

@@ -9,26 +9,24 @@ const distanceMax = 0xffff;
 export const matchBytesMin = 4;
 
 const hashBits = 14;
-/**
- * The hash factor is a large odd number near 2^32 divided by the golden ratio, which distributes similar values
- * (Knuth).
- */
+/** An odd number close to (2^32 / golden ratio). With this factor, similar values get very different hashes (Knuth). */
 const hashFactor = 0x9e3779b1;
 /**
- * Data that does not compress well has few matches. After this number of positions without a match, the search
- * therefore tests only every second position. After the same number of further attempts, it tests only every third
- * position.
+ * The search speeds up on data that does not compress well. After this many attempts without a match, it tests only
+ * every second position. After twice as many attempts, it tests only every third position.
  */
 const searchAttemptsMax = 64;
 
 /**
- * For each hash value, the last position at which bytes with this hash value began. The table stores the position plus
- * one, because 0 stands for no position.
+ * For each hash value, the last position at which the hash value occurred. The table stores the position plus one,
+ * because 0 stands for no position.
  */
 const places = new Int32Array(1 << hashBits);
 
 export interface MatchSink {
-  /** Handles a match: the `bytes` bytes from `start` on are equal to the bytes from `start - distance` on. */
+  /**
+   * Handles a match: the data at `start` repeats the data at `start - distance`. `bytes` is the length of the match.
+   */
   onMatch(start: number, distance: number, bytes: number): void;
 }
 
@@ -80,8 +78,8 @@ export function copyLiterals(target: Uint8Array, to: number, source: Uint8Array,
 }
 
 /**
- * Copies `bytes` bytes that begin `distance` bytes before `to`. If `distance` is lower than `bytes`, the function also
- * copies bytes that it has just written, so the same bytes appear several times.
+ * Copies a match of length `bytes` to the position `to`. The source starts `distance` bytes before this position. If
+ * `distance` is less than `bytes`, the source overlaps the target, so the copied pattern repeats.
  */
 export function copyMatch(target: Uint8Array, to: number, distance: number, bytes: number): void {
   const from = to - distance;

@@ -89,8 +89,8 @@ export class Lz4BlockReader {
   }
 
   /**
-   * Decompresses the block into `target` from the position `at` on. Returns the position after the last decompressed
-   * byte.
+   * Decompresses the block into `target`, starting at the position `at`. Returns the position after the last
+   * decompressed byte.
    */
   read(target: Uint8Array, { at, end, windowStart }: Lz4BlockRoom): Result<number, DecompressProblem> {
     const block = this.#block;
@@ -117,8 +117,8 @@ export class Lz4BlockReader {
   }
 
   /**
-   * Reads a number of literals or a match length. If the block ends too early, the method reads zeros, and `read`
-   * reports the incomplete block.
+   * Reads a literal length or a match length. If the block ends too early, the method reads zeros, and `read` reports
+   * the incomplete block.
    */
   #readCount(nibble: number): number {
     let count = nibble;
@@ -224,9 +224,8 @@ export function compressLz4(borrowedBytes: Uint8Array): Uint8Array {
     fields.setUint32(at, isStored ? bytes + storedBit : bytes, true);
     at += 4 + bytes;
   }
-  // If compression made the last block longer, the frame contains the uncompressed block, and `target` still has bytes
-  // of the longer compressed block after `at`. The end mark overwrites the first of these bytes, and `slice` removes
-  // the rest.
+  // If compression made the last block longer, the frame contains the uncompressed block instead. In that case,
+  // `target` has leftover bytes after `at`. The end mark overwrites some of them, and `slice` removes the rest.
   fields.setUint32(at, endMark, true);
   return target.slice(0, at + 4);
 }

@@ -1,6 +1,6 @@
 /**
- * A growing buffer for decompressed bytes with a maximum size. The buffer never allocates more memory than this size,
- * even for a malicious batch.
+ * A buffer for decompressed bytes. The buffer grows up to a maximum size. It never allocates more memory than this
+ * size, even for a malicious batch.
  */
 
 export type DecompressProblem = 'garbage' | 'too-large';

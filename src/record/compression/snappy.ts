@@ -17,8 +17,8 @@ import { DecompressedBytes, type DecompressProblem } from './output.ts';
 
 const tag = { literal: 0, nearCopy: 1, copy: 2 };
 /**
- * The length of a literal minus 1 is in the first byte of the element if it is below this limit, and in the next 1 to 4
- * bytes otherwise.
+ * A literal stores its length minus 1. If this number is below the limit, it fits into the first byte of the element.
+ * Otherwise, it is in the next 1 to 4 bytes.
  */
 const longLiteral = 60;
 const copyBytesMax = 64;
@@ -182,7 +182,7 @@ function readLength(block: Uint8Array): { readonly length: number; readonly byte
 const magic = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0x00);
 const version = 1;
 const headBytes = 16;
-/** Copies can refer back at most 64 KiB, so larger blocks would not improve the compression. */
+/** A copy can refer back at most 64 KiB, so larger blocks would not improve the compression. */
 const blockBytes = 64 * 1024;
 
 export function compressSnappy(borrowedBytes: Uint8Array): Uint8Array {
@@ -210,7 +210,7 @@ export function decompressSnappy(borrowedBytes: Uint8Array, bytesMax: number): R
 
 /**
  * Returns true if the bytes begin with the magic bytes of a frame. A valid block without a frame never begins with
- * these bytes: in a block, they would copy data from a position before the start of the block.
+ * these bytes. In a block, they would encode a copy whose source lies before the start of the block.
  */
 function isFramed(bytes: Uint8Array): boolean {
   return bytes.length >= headBytes && magic.every((byte, at) => byte === bytes[at]);

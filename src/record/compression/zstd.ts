@@ -1,5 +1,5 @@
 /**
- * The codecs of Node.js: gzip, and Zstandard from Node.js 22.15 on.
+ * The codecs of Node.js: gzip, and Zstandard in Node.js 22.15 or later.
  */
 // tidy: package: the process reads the WebAssembly file of the codec only once, like an import
 import { readFileSync } from 'node:fs';
@@ -60,9 +60,10 @@ function caught(decompress: () => Uint8Array): Result<Uint8Array, DecompressProb
 
 // Zstandard as WebAssembly, for older releases of Node.js.
 //
-// The JavaScript code of the package does not limit the decompressed size, so only its WebAssembly file is used. The
-// functions of the WebAssembly file have names of one letter, and a different version of the package can use different
-// letters. `package.json` therefore requires an exact version, and `codecs.ts` tests the codec before its first use.
+// This codec uses only the WebAssembly file of the package, because the JavaScript code of the package does not limit
+// the decompressed size. The functions of the WebAssembly file have one-letter names, and a different version of the
+// package can use different letters. `package.json` therefore requires an exact version, and `codecs.ts` tests the
+// codec before its first use.
 
 type Call = (...numbers: readonly number[]) => number;
 

@@ -58,7 +58,7 @@ export class BatchCompaction {
     this.#rules = filter;
   }
 
-  /** Size of the decompressed batch, which is known after the first step. */
+  /** Size of the decompressed batch. The size is known after the first call of `step`. */
   get unpackedBytes(): number {
     return this.#filter?.unpackedBytes ?? 0;
   }
@@ -114,8 +114,8 @@ export interface MarkerRules {
 export class MarkerFilter {
   readonly #rules: MarkerRules;
   /**
-   * Producers with a batch after their latest marker. The next marker of such a producer ends a transaction that still
-   * has batches, so compaction keeps the marker.
+   * The producers that have a batch after their latest marker. For each of them, the next marker ends a transaction
+   * that still has batches, so compaction keeps the marker.
    */
   readonly #withBatches: Set<number>;
 
@@ -147,13 +147,11 @@ export class MarkerFilter {
 
 // Compaction replaces removed batches by a placeholder batch, which covers their offsets but has no records. A
 // placeholder batch covers only one leader epoch, because replicas compare their logs by epochs. A placeholder batch
-// also never extends beyond the end of an original segment. If a crash interrupts the replacement of segments, the log
-// can contain original and compacted segments, and their offsets must neither overlap nor have a gap.
+// also never extends beyond the end of an original segment. The reason is that a crash can leave the log with a mix of
+// original and compacted segments. The offsets of these segments must have no overlaps and no gaps.
 
 interface PlaceholderRun extends PlaceholderRange {
-  /**
-   * Bytes of this placeholder batch if an earlier compaction has already written the same batch; otherwise undefined.
-   */
+  /** If an earlier compaction has already written the same placeholder batch, this field holds its bytes. */
   readonly ownedBefore: Uint8Array | undefined;
 }
 
@@ -163,9 +161,7 @@ export class CompactedBatches {
   #run: PlaceholderRun | undefined;
   #hasChanged = false;
 
-  /**
-   * `borders` is a sorted list of offsets. No placeholder batch begins before one of these offsets and ends after it.
-   */
+  /** `borders` is a sorted list of offsets. A placeholder batch never crosses one of these offsets. */
   constructor(borders: readonly Offset[], emit: (borrowedBatch: Uint8Array) => void) {
     this.#borders = [...borders];
     this.#emit = emit;

@@ -2,7 +2,8 @@
  * Compacts a log in passes. A compaction pass first stores the last offset of each key, until the memory for keys is
  * full. Then the pass rewrites all segments that contain older records of the stored keys.
  *
- * While compacted segments replace the original segments (`segment-swap.ts`), the log accepts no writes and flushes.
+ * While compacted segments replace the original segments (`segment-swap.ts`), the log accepts neither writes nor
+ * flushes.
  */
 import { assert, FaultError } from '../../base/assert.ts';
 import { coordinatorPartitionOf, producerId } from '../../base/ids.ts';
@@ -26,7 +27,7 @@ import { CompactedSegment, removeUnfinishedCompaction, swapSegments, type SwapCo
 /**
  * Limits the rate at which compaction reads. Compaction calls this function after each read, with the number of bytes,
  * and continues when the promise resolves. If the promise resolves to false, the compaction must stop. A call with 0
- * bytes lets other tasks run, but does not limit the rate.
+ * bytes only lets other tasks run.
  */
 export type ReadThrottle = (bytes: number) => Promise<boolean>;
 
@@ -64,7 +65,7 @@ export interface LogCompactionOptions extends SwapContext {
 
 export interface CompactionRequest {
   readonly plan: CompactionPlan;
-  /** Time of the compaction pass, at which the retention time of newly compacted tombstones starts. */
+  /** Time of the compaction pass. The retention time of newly compacted tombstones starts at this time. */
   readonly nowMs: number;
   readonly keyBytesMax: number;
   readonly secret: FingerprintSecret;
@@ -136,7 +137,7 @@ export class LogCompaction {
     };
   }
 
-  /** Runs a compaction pass. A log has only one compaction pass at a time, and no pass after `end` was called. */
+  /** Runs a compaction pass. Only one pass can run on a log at a time. No pass runs after a call of `end`. */
   async run(request: CompactionRequest): Promise<CompactionOutcome> {
     assert(this.#running === undefined, 'a log must not have two compaction passes at the same time');
     if (this.#isOver) return interrupted('stopped');
@@ -173,8 +174,8 @@ export class LogCompaction {
     const { folder, segments, writer, generation } = this.#options;
     const { plan, keyBytesMax, secret } = request;
     const { from, generation: startGeneration } = plan;
-    // The caller searches the log for aborted transactions between the plan and the pass. If the log was truncated
-    // during this search, the plan and the list of aborted transactions are outdated.
+    // The caller makes the plan, searches the log for aborted transactions, and then starts the pass. If the log was
+    // truncated during this search, the plan and the list of aborted transactions are outdated.
     if (generation() !== startGeneration) return interrupted('changed');
     const most = offset(Math.min(plan.upTo, from + offsetMapRangeMax));
     const keys = new OffsetMap({ bytesMax: keyBytesMax, keysMax: most - from, secret, from });
@@ -193,8 +194,9 @@ export class LogCompaction {
     const unreadable: UnreadableRecords[] = [];
     const tombstones = new TombstonePlaces(segments.compactionPasses, upTo);
     const { tombstonesBelow } = plan;
-    // After a restart, the broker loads a producer snapshot, and reads the log from the offset of this snapshot on. The
-    // snapshot can contain an open transaction, so compaction must keep the marker that ends this transaction.
+    // After a restart, the broker loads a producer snapshot, and then reads the log, starting at the offset of this
+    // snapshot. The snapshot can contain an open transaction, so compaction must keep the marker that ends this
+    // transaction.
     const replayedFrom = await oldestSnapshotOffset(folder, segments.localLogStartOffset);
     const below = offset(Math.min(tombstonesBelow, replayedFrom ?? tombstonesBelow));
     const filter: CompactionFilter = {
@@ -330,9 +332,9 @@ export class LogCompaction {
 
   /**
    * Replaces a group of segments by a compacted segment. Returns false if one of the segments was deleted or damaged,
-   * or if the log was truncated. After a truncation, the compacted segment would be wrong: the truncation may have
-   * removed the last record of a key, and compaction has already removed the older records of this key. The caller must
-   * first block all writes and flushes of the log with a barrier.
+   * or if the log was truncated. After a truncation, the compacted segment would be wrong. It lacks the older records
+   * of each key, and the truncation may have removed the last record. The caller must first block all writes and
+   * flushes of the log with a barrier.
    */
   async #swap(group: readonly SegmentFacts[], facts: SegmentFacts, { startGeneration }: Pass): Promise<boolean> {
     const { segments, generation } = this.#options;
@@ -362,8 +364,8 @@ export class LogCompaction {
 }
 
 /**
- * Finds out which parts of the log still contain tombstones. Each part begins at the end offset of one compaction pass,
- * and ends at the end offset of the next pass.
+ * Finds out which parts of the log still contain tombstones. A part is the range between the end offsets of two
+ * consecutive compaction passes.
  */
 class TombstonePlaces {
   readonly #ends: readonly Offset[];
@@ -382,8 +384,9 @@ class TombstonePlaces {
 }
 
 /**
- * Stores the keys of the batch in the table. Returns `some` if the table became full before all keys were stored. The
- * function stores no keys of an unreadable batch, so compaction keeps the older records with the same keys.
+ * Stores the keys of the batch in the table. Returns `some` if the table became full before all keys were stored. If
+ * the batch is unreadable, the function stores none of its keys. In that case, compaction keeps the older records with
+ * the same keys.
  */
 async function addKeysOf(
   header: BatchHeader,

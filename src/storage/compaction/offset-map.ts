@@ -10,7 +10,8 @@ import { KeyFingerprint, type FingerprintSecret } from '../../record/key-fingerp
 export interface OffsetMapOptions {
   readonly bytesMax: number;
   /**
-   * The caller adds at most this number of keys. If they need less memory than the limit allows, the table is smaller.
+   * Maximum number of keys that the caller will add. The table allocates only the memory that these keys need, up to
+   * the memory limit.
    */
   readonly keysMax: number;
   readonly secret: FingerprintSecret;
@@ -18,8 +19,8 @@ export interface OffsetMapOptions {
 }
 
 /**
- * A slot has four words: the first three words contain the fingerprint of a key, and the last word contains the
- * distance of the record from the offset `from`, plus one. The last word of an empty slot is 0.
+ * A slot has four 32-bit words. The first three contain the fingerprint of a key. The last contains `offset - from + 1`
+ * for the record, or 0 if the slot is empty.
  */
 const slotWords = 4;
 const slotBytes = slotWords * 4;

@@ -15,10 +15,10 @@ import { compactedEndOffset, expiredTombstonesBelow, type CompactionPass } from 
 import type { SegmentFacts } from '../segment/segment.ts';
 
 export interface CompactionPolicy {
-  /** Compaction starts when the dirty part is at least this fraction of the whole clean and dirty part. */
+  /** Compaction starts when the dirty part is at least this fraction of the clean and dirty parts together. */
   readonly dirtyRatioMin: number;
   /**
-   * Compaction ignores a record until its age is `lagMsMin`. If the age of a record exceeds `lagMsMax`, compaction
+   * Compaction ignores a record that is younger than `lagMsMin`. If the age of a record exceeds `lagMsMax`, compaction
    * starts even if the dirty part is small.
    */
   readonly lagMsMin: number;
@@ -37,13 +37,15 @@ export interface CompactableLog {
   readonly below: Offset;
   /**
    * True if every replica has all committed records. Compaction deletes tombstones only if this field is true. A
-   * replica that misses a tombstone would keep the records that the tombstone deletes.
+   * replica that never receives a tombstone would keep the records that the tombstone deletes.
    */
   readonly isHeldByAll: boolean;
 }
 
 export interface CompactionPlan {
-  /** `roll`: the active segment contains records that must be compacted, so the log must seal this segment first. */
+  /**
+   * `roll` means that the log must first seal the active segment, because it contains records that must be compacted.
+   */
   readonly nextAction: 'compact' | 'roll' | undefined;
   readonly compactedBytes: number;
   readonly dirtyBytes: number;
@@ -69,8 +71,8 @@ export function planCompaction(rule: CompactionPolicy, log: CompactableLog, nowM
     'S15: compaction must not change the active segment',
     { upTo },
   );
-  // A record must be compacted within `lagMsMax`. The log therefore seals the active segment when its first record has
-  // half of this age, and compacts a sealed segment when its last record has half of this age.
+  // A record must be compacted within `lagMsMax`. The log therefore seals the active segment when its first record is
+  // older than `lagMsMax / 2`. The log compacts a sealed segment when its last record reaches the same age.
   const isLate = dirty.some(({ maxTimestampMs }) => isOlder(maxTimestampMs, nowMs, rule.lagMsMax / 2));
   const hasShown = log.passes.some((mark) => mark.hasTombstones && mark.endOffset <= tombstonesBelow);
   const isDue = dirtyBytes > 0 && (dirtyRatio >= rule.dirtyRatioMin || isLate);
@@ -109,8 +111,8 @@ function sizeOf(segments: readonly SegmentFacts[]): number {
 }
 
 /**
- * Divides the segments into groups. Each group becomes one segment during compaction, so that the log does not contain
- * more and more small segments.
+ * Divides the segments into groups. Each group becomes one segment during compaction, so that small segments do not
+ * accumulate.
  */
 export function groupSegments(
   sealed: readonly SegmentFacts[],

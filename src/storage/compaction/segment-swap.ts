@@ -29,7 +29,7 @@ import {
 import { SparseIndex } from '../segment/sparse-index.ts';
 
 /**
- * Compaction writes and flushes a new segment in parts of about this size, because one flush of the whole segment would
+ * Compaction writes and flushes a new segment in parts of about this size. A single flush of the whole segment would
  * delay the flushes of all other logs on the disk.
  */
 const writtenAtOnceBytes = 256 * 1024;
@@ -142,7 +142,7 @@ class BufferedFile {
     this.#waitingBytes = needed;
   }
 
-  /** Writes the waiting bytes to the file. The caller must not add bytes during a write. */
+  /** Writes the buffered bytes to the file. The caller must not add bytes during a write. */
   async write(): Promise<void> {
     const bytes = this.#waitingBytes;
     if (bytes === 0) return;
@@ -198,7 +198,7 @@ export async function swapSegments(
 
 /**
  * Returns the checkpoint fields that change if the new segments come from another replica. The list of compaction
- * passes becomes empty, because this log does not know when the retention times of the copied tombstones began.
+ * passes becomes empty, because this log does not know when retention began for the copied tombstones.
  */
 function ofOther(
   epochs: readonly EpochStart[],
@@ -208,8 +208,8 @@ function ofOther(
 }
 
 /**
- * Gives the compacted files their final names. A read that has already opened an original file can still read this
- * file.
+ * Gives the compacted files their final names. If a read has already opened an original file, it can continue to use
+ * that file.
  */
 export async function renameSwappedFiles(folder: LogFolder, bases: readonly Offset[]): Promise<void> {
   const existing = new Set(await folder.disk.list(folder.path));
@@ -233,7 +233,7 @@ async function finishSwap(folder: LogFolder, begun: LogCheckpoint): Promise<LogC
   return done;
 }
 
-/** Finishes a segment swap that a checkpoint announced, and deletes the files of unfinished compactions. */
+/** Finishes the segment swap that is recorded in the checkpoint. Also deletes the files of unfinished compactions. */
 export async function recoverSwap(
   folder: LogFolder,
   found: LogCheckpoint,

@@ -25,14 +25,11 @@ import type { SegmentPoint } from '../segment/header-checksums.ts';
 import type { DamagedRange, SegmentFacts } from '../segment/segment.ts';
 
 export interface CompactionPass {
-  /**
-   * The pass compacted the log up to this offset. Of the records before this offset, the log has only the last one of
-   * each key.
-   */
+  /** The pass compacted the log up to this offset. Before this offset, the log has only the last record of each key. */
   readonly endOffset: Offset;
   /**
-   * Time of the pass on the broker's clock. If the log has merged several passes into this one, `firstAtMs` is the time
-   * of the first merged pass, and `lastAtMs` the time of the last one.
+   * Time of the pass on the broker's clock. The log can merge several passes into one. `firstAtMs` is the time of the
+   * first merged pass, and `lastAtMs` is the time of the last one.
    */
   readonly firstAtMs: number;
   readonly lastAtMs: number;
@@ -44,9 +41,8 @@ export interface CompactionPass {
 }
 
 /**
- * Maximum number of compaction passes in a checkpoint. Above this limit, the log merges the two passes with the
- * smallest time difference. Tombstones of the older pass then stay in the log until the retention time of the newer
- * pass has passed.
+ * Maximum number of compaction passes in a checkpoint. Above this limit, the log merges the two passes that are closest
+ * in time. After the merge, the tombstones of the older pass expire together with those of the newer pass.
  */
 const compactionPassesMax = 64;
 
@@ -56,7 +52,7 @@ export function compactedEndOffset(marks: readonly CompactionPass[]): Offset {
 
 /**
  * Returns the offset below which compaction can delete all tombstones, because their retention time has passed. The
- * retention time of a tombstone starts when compaction has removed all records that the tombstone deletes.
+ * retention time of a tombstone starts when compaction has removed all older records with the same key.
  */
 export function expiredTombstonesBelow(
   marks: readonly CompactionPass[],
@@ -97,8 +93,8 @@ export function addPass(
     const from = all[at - 1]?.endOffset ?? offset(0);
     return { ...mark, hasTombstones: tombstonesIn(from, mark.endOffset) };
   });
-  // The list keeps the passes with tombstones. It also keeps the last pass, because this pass shows up to which offset
-  // the log is compacted.
+  // The list keeps the passes with tombstones. It also keeps the last pass, because this pass records the offset up to
+  // which the log is compacted.
   const relevant = known.filter(({ hasTombstones }, at) => hasTombstones || at === known.length - 1);
   return relevant.length > compactionPassesMax ? mergeClosest(relevant) : relevant;
 }
@@ -123,22 +119,22 @@ export interface RecoveryPoint extends SegmentPoint {
 export interface LogCheckpoint {
   readonly sequence: number;
   /**
-   * The generation increases with each truncation, so that the log can ignore the results of operations that started
-   * before the truncation.
+   * The generation increases with each truncation. The log ignores the results of operations that started in an older
+   * generation.
    */
   readonly generation: number;
   readonly localLogStartOffset: Offset;
   readonly logStartOffset: Offset;
   /**
-   * True while a truncation is running. `active` is then the end to which the log is truncated. If the process stops,
-   * the next start finishes the truncation.
+   * True while a truncation is running. During the truncation, `active` describes the new end of the log. If the
+   * process stops, the next start finishes the truncation.
    */
   readonly isTruncating: boolean;
   readonly active: RecoveryPoint;
   readonly epochs: readonly EpochStart[];
   readonly sealed: readonly SegmentFacts[];
   readonly damaged: readonly DamagedRange[];
-  /** Base offsets of segments that a segment swap is replacing with compacted files. */
+  /** Base offsets of the segments that are being replaced with compacted files. */
   readonly swapping: readonly Offset[];
   readonly compacted: readonly CompactionPass[];
 }
@@ -285,7 +281,10 @@ function readFields(reader: ByteReader, format: number): LogCheckpoint {
   };
 }
 
-/** Reads a list, and rejects a count that exceeds the remaining bytes before it allocates memory for the list. */
+/**
+ * Reads a list. If the item count is too large for the remaining bytes, the function rejects the list without
+ * allocating memory.
+ */
 function readMany<Item>(reader: ByteReader, itemBytes: number, read: () => Item): readonly Item[] {
   const count = reader.uint32();
   if (count * itemBytes > reader.remaining) {
@@ -296,8 +295,8 @@ function readMany<Item>(reader: ByteReader, itemBytes: number, read: () => Item)
 }
 
 /**
- * Returns false if the fields of the checkpoint contradict each other. The checksum of the checkpoint is correct, so
- * such a checkpoint was written by a release with a bug.
+ * Returns false if the fields of the checkpoint contradict each other. The checksum has already been verified, so a
+ * contradiction means that the release that wrote the file had a bug.
  */
 function isConsistent({ sequence, active, sealed, localLogStartOffset }: LogCheckpoint): boolean {
   assert(isPosition(sequence), 'a decoded position must be a valid number');

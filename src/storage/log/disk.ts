@@ -13,8 +13,8 @@ import { IndexCache } from '../segment/index-files.ts';
 import { deletedEnding } from '../segment/segment.ts';
 import { classifyFiles, type LogFolder } from './folder.ts';
 
-// Deletes files after a delay, so that running reads can finish and an operator can still copy the files. If the disk
-// is nearly full, the broker deletes the files earlier (`removeOldest`).
+// Deletes files after a delay, so that reads in progress can finish and an operator can still copy the files. If the
+// disk is nearly full, the broker deletes the files earlier (`removeOldest`).
 
 interface RemovalDelay {
   readonly clock: Pick<Clock, 'callAfterMs'>;
@@ -22,7 +22,7 @@ interface RemovalDelay {
 }
 
 export class DelayedRemovals {
-  /** Waiting deletions, beginning with the oldest. */
+  /** The pending deletions, oldest first. */
   readonly #waiting = new Set<() => Promise<void>>();
 
   /** Calls `remove` after the delay. The function `remove` must handle its own errors. */
@@ -67,7 +67,7 @@ const logDiskLimitsDefault: LogDiskLimits = {
 export class LogDisk {
   readonly disk: Disk;
   readonly handles: FileHandles;
-  /** A flush makes all data durable that was written before the start of the flush. */
+  /** When a flush finishes, all data that was written before its start is durable. */
   readonly flushes: Semaphore;
   readonly indexes: IndexCache;
   readonly removals = new DelayedRemovals();
@@ -85,7 +85,7 @@ export class LogDisk {
   }
 }
 
-// Deletes the files of one log that were renamed to `.deleted`.
+// Deletes the `.deleted` files of one log.
 
 interface RemovalOptions {
   readonly folder: LogFolder;
@@ -105,7 +105,7 @@ export class LogRemoval {
 
   /**
    * Waits for `delayMs`, and then deletes the files that were marked as deleted before the call. If more files are
-   * marked during this delay, the method deletes them after a second delay.
+   * marked during this delay, the method deletes them after another delay.
    */
   schedule(delayMs: number): void {
     if (this.#timer !== undefined) {
@@ -114,8 +114,8 @@ export class LogRemoval {
     }
     const { folder, removals, clock } = this.#options;
     const names = folder.disk.list(folder.path).then((found) => classifyFiles(found).deleted);
-    // `#remove` handles an error of this promise after the delay. Without this line, Node.js would report an unhandled
-    // rejection during the delay.
+    // If this promise rejects, `#remove` handles the error, but only after the delay. Without this line, Node.js would
+    // report an unhandled rejection during the delay.
     names.catch(() => {});
     this.#timer = removals.add({ clock, delayMs }, () => {
       this.#timer = undefined;
@@ -130,10 +130,7 @@ export class LogRemoval {
     this.#timer = undefined;
   }
 
-  /**
-   * Deletes the files. If a file cannot be deleted, the log still accepts writes, because the file no longer belongs to
-   * the log.
-   */
+  /** Deletes the files. The files no longer belong to the log, so a failed deletion does not stop the log. */
   async #remove(names: Promise<readonly string[]>): Promise<void> {
     const { folder, onFault } = this.#options;
     try {

@@ -1,6 +1,6 @@
 /**
- * The folder of one log: the names of its files, its two checkpoint files, and the comparison of the files with the
- * checkpoint at a restart.
+ * The folder of one log, with its file names and its two checkpoint files. At a restart, this module compares the files
+ * in the folder with the checkpoint.
  */
 import { assert } from '../../base/assert.ts';
 import type { Offset } from '../../base/positions.ts';
@@ -90,8 +90,8 @@ export class LogFolder {
   }
 
   /**
-   * Renames the files of a segment, so that they no longer belong to the log, but running reads can still use them. The
-   * caller must sync the folder after this call.
+   * Renames the files of a segment, so that they no longer belong to the log. Reads in progress can still use the
+   * files. The caller must sync the folder after this call.
    */
   async markDeleted(base: Offset): Promise<readonly string[]> {
     const existing = new Set(await this.disk.list(this.path));
@@ -128,8 +128,8 @@ export function classifyFiles(names: readonly string[]): FolderContent {
 
 export interface FolderInventory {
   /**
-   * The sealed segments in the checkpoint. A restart does not scan them, because the log verifies their data during
-   * reads.
+   * The sealed segments in the checkpoint. A restart does not scan them, because the log verifies their data when it
+   * reads them.
    */
   readonly sealed: readonly SegmentFacts[];
   /**
@@ -137,17 +137,17 @@ export interface FolderInventory {
    * segments.
    */
   readonly unscanned: readonly Offset[];
-  /** Segments that no longer belong to the log. The previous process stopped while it deleted these segments. */
+  /** Segments that no longer belong to the log. The previous process stopped while it was deleting these segments. */
   readonly obsolete: readonly Offset[];
   /** Segments that are missing in the middle of the log. The records of these segments are lost. */
   readonly missing: readonly DamagedRange[];
-  /** New start offset of the log if its first segments are missing; undefined if they exist. */
+  /** If the first segments of the log are missing, this field is the new start offset. Otherwise it is undefined. */
   readonly startsAt: Offset | undefined;
 }
 
 /**
  * Returns the checkpoint for a new log, or for a log without a readable checkpoint. Without a checkpoint, the loader
- * must scan all segments, and it finds the durable length of each segment only in the header checksums.
+ * must scan all segments. In that case, only the header checksums tell the loader the durable length of each segment.
  */
 export function emptyCheckpoint(first: Offset): LogCheckpoint {
   return {
@@ -176,7 +176,7 @@ export function inventoryFolder(checkpoint: LogCheckpoint, bases: readonly Offse
   const known = new Set<number>(sealed.map(({ base }) => base));
   const firstExisting = sealed.findIndex(({ base }) => existing.has(base));
   // A log deletes its oldest segments first. If segments are missing at the start of the log, the log has deleted them
-  // since the last checkpoint, so they are not damage.
+  // since the last checkpoint. This is not damage.
   const kept = firstExisting < 0 ? [] : sealed.slice(firstExisting);
   const lost = kept.filter(({ base }) => !existing.has(base)).map(wholeSegment);
   const toScan = [active.base, ...bases.filter((base) => base > active.base)];

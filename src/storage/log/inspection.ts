@@ -86,8 +86,8 @@ export class LogInspector {
   }
 
   /**
-   * Verifies the segment within a barrier. An error that is thrown within a barrier stops the whole log, so the method
-   * throws the error only after the barrier has ended.
+   * Verifies the segment within a barrier. An error within a barrier would stop the whole log. The method therefore
+   * throws errors only after the barrier has ended.
    */
   async inspect({ base }: SegmentFacts): Promise<void> {
     const { writer, segments } = this.#options;

@@ -5,10 +5,10 @@
  * the durable point is damage. Invalid data after the durable point can be an incomplete write (`segment/scan.ts`).
  *
  * The loader copies the batches beyond the durable point to a new segment, syncs the copy, and then removes the batches
- * from the old file. Another sync of the old file would not be safe: if the last sync failed, the kernel may have lost
- * these bytes without writing them, and a new sync would still succeed. Writing the batches again to the same position
- * of the old file would not be safe either, because a crash during this write could destroy batches that are already
- * durable. The loader saves the bytes after the last complete batch in a separate file.
+ * from the old file. It would not be safe to simply sync the old file again. If the last sync failed, the kernel may
+ * have dropped the unwritten bytes, and a new sync would still succeed. Rewriting the batches in place is not safe
+ * either: a crash during this write could destroy durable batches. The loader saves the bytes after the last complete
+ * batch in a separate file.
  */
 import { assert } from '../../base/assert.ts';
 import { EpochHistory } from '../../base/epoch-history.ts';
@@ -57,7 +57,10 @@ interface FoundTail {
 }
 
 interface RecoveredTail {
-  /** Contains the old active segment if the loader has copied batches to a new segment; otherwise empty. */
+  /**
+   * If the loader has copied batches to a new segment, this list contains the old active segment. Otherwise the list is
+   * empty.
+   */
   readonly sealed: readonly SegmentFacts[];
   readonly active: ActiveSegment;
   readonly headerChecksumBytes: number;
@@ -121,8 +124,8 @@ async function recoverTail(
 }
 
 /**
- * If the process stopped in `recoverTail` before it truncated the old file, the copied batches are in both files. This
- * function removes them from the old file. The copy is already durable.
+ * The process may have stopped in `recoverTail`, before the old file was truncated. In that case, the copied batches
+ * are in both files. This function removes them from the old file. The copy is already durable.
  */
 async function cutCopiedEnd(
   folder: LogFolder,
@@ -147,11 +150,11 @@ async function saveSideFiles(
 }
 
 /**
- * Copies the batches beyond the durable point to a new segment file, which gets its final name at the end. The header
- * checksums of the copy are durable before the file gets its final name, because a restart rejects batches without
- * header checksums. Before the rename, the `.stamps` file must not contain the durable length of the copy: if a crash
- * prevented the rename, a restart would compare this length with an old segment file of the same name, and report
- * damage.
+ * Copies the batches beyond the durable point to a new segment file, and then renames this file to its final name. The
+ * header checksums of the copy are durable before the rename, because a restart rejects batches without header
+ * checksums. Before the rename, the `.stamps` file must not contain the durable length of the copy. The reason is a
+ * possible crash just before the rename. The restart would compare this length with an old segment file of the same
+ * name, and report damage.
  */
 async function copyTail(folder: LogFolder, { build, tail, durable, end }: FoundTail): Promise<void> {
   assert(
@@ -345,8 +348,8 @@ class LogLoader {
     const localLogStartOffset = offset(Math.max(checkpoint.localLogStartOffset, inventory.startsAt ?? 0));
     const found = { ...checkpoint, localLogStartOffset, epochs: this.#epochs.starts, sealed, damaged: [] };
     const segments = new LogSegments(found, kept.active);
-    // The loader may have removed the end of the log. Damaged ranges in this part no longer exist, because new batches
-    // will get their offsets.
+    // The loader may have removed the end of the log. The damaged ranges in the removed part no longer apply, because
+    // new batches will reuse their offsets.
     const known = checkpoint.damaged.filter(({ from }) => from < kept.active.end.offset);
     for (const range of [...known, ...inventory.missing, ...this.#damaged]) segments.addDamage(range);
     const isClean = isUntouched && inventory.startsAt === undefined && this.#rebuilt.length === 0;
@@ -411,8 +414,8 @@ class LogLoader {
     );
     this.#scannedBytes += found.position - from.position;
     if (next === undefined || found.offset >= next) return { build, tail, durable, end: found, fileBytes };
-    // The next segment begins at a higher offset than the end offset of this segment, so records are missing between
-    // them. The number of missing bytes is unknown, so the damaged range covers one byte.
+    // There is a gap between the end offset of this segment and the base offset of the next one, so records are
+    // missing. The number of missing bytes is unknown, so the damaged range covers one byte.
     const missing = {
       segment: base,
       position: found.position,

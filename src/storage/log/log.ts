@@ -48,8 +48,8 @@ export interface PartitionLogOptions {
   readonly settings?: LogSettings;
   readonly onProgress?: (position: LogPosition) => void;
   /**
-   * The log calls this function when it fails. It also calls this function when it cannot delete a file, but then still
-   * accepts writes.
+   * The log calls this function when it fails. The log also calls this function when a file cannot be deleted, although
+   * this error does not stop the log.
    */
   readonly onFault?: (fault: FaultError) => void;
   readonly onDamage?: (range: DamagedRange) => void;
@@ -135,7 +135,7 @@ export class PartitionLog {
     return this.#segments.all;
   }
 
-  /** Number of times that a compaction or a repair has replaced segments since the log was opened. */
+  /** Counts how often a compaction or a repair has replaced segments since the log was opened. */
   get segmentSwapCount(): number {
     return this.#reader.swapCount;
   }
@@ -148,7 +148,7 @@ export class PartitionLog {
     return this.#segments.epochs.starts;
   }
 
-  /** True if the log was closed without a failure, so that all its records are durable. */
+  /** True if the log was closed without a failure. This means that all its records are durable. */
   get wasClosedCleanly(): boolean {
     return this.#wasClosedCleanly;
   }
@@ -164,7 +164,7 @@ export class PartitionLog {
 
   /**
    * Appends batches to the log. The log end offset changes during this call. The promise resolves when the batches are
-   * written, but they may not be durable yet: the option `onProgress` reports when they are durable.
+   * written. The callback `onProgress` reports when they are durable.
    */
   append(batches: readonly StoredBatch[], awaited: RequiredDurability = 'written'): Promise<void> {
     assert(!this.#isEnding, 'a closed log must not accept appends');
@@ -190,8 +190,8 @@ export class PartitionLog {
   }
 
   /**
-   * Returns true if the log already had this damage at its end when it was opened. The log then does not know which
-   * leader epochs the damaged range contains.
+   * Returns true if the damaged range is at the end of the log and already existed when the log was opened. In that
+   * case, the log does not know which leader epochs the damaged range contains.
    */
   isEndUnknown(range: DamagedRange): boolean {
     return range.to === this.logEndOffset && this.report.damaged.some(({ to }) => to === range.to);
@@ -199,7 +199,7 @@ export class PartitionLog {
 
   /**
    * Latest timestamp in all segments; -1 if the log is empty. The record with this timestamp may be before the log
-   * start offset, so that consumers cannot read it.
+   * start offset, where consumers cannot read it.
    */
   get maxTimestampMs(): number {
     return this.#segments.all.reduce((latest, { maxTimestampMs }) => Math.max(latest, maxTimestampMs), -1);
@@ -261,8 +261,8 @@ export class PartitionLog {
    * to this offset are durable.
    */
   saveProducerSnapshot(encode: () => Uint8Array | undefined): Promise<void> {
-    // The log encodes the producer state before it waits for the barrier. Appends during the wait change the producer
-    // state, but the snapshot must describe the state at the offset `at`.
+    // The log encodes the producer state before it waits for the barrier. The snapshot must describe the state at the
+    // offset `at`, and an append during the wait would change this state.
     const { assigned: at, generation } = this.#progress;
     const ownedBytes = encode();
     return this.#writer.barrier(async () => {
@@ -277,7 +277,7 @@ export class PartitionLog {
 
   /**
    * Returns the newest readable producer snapshot. It covers only the batches before its offset. To get the current
-   * producer state, the caller must also read the batches from this offset on.
+   * producer state, the caller must also read all later batches.
    */
   findProducerSnapshot(): Promise<ProducerSnapshot | undefined> {
     return findProducerSnapshot(this.#folder, this.logEndOffset);
@@ -291,8 +291,8 @@ export class PartitionLog {
   async advanceLogStart(start: Offset): Promise<void> {
     await this.#writer.barrier(async () => {
       if (start <= this.logStartOffset) return;
-      // The log must be durable up to its new start offset. If the log ended before its start offset after a crash,
-      // consumers could not read the records that are appended next.
+      // The log must be durable up to its new start offset. Otherwise, after a crash, the log could end before its
+      // start offset. Consumers would be unable to read the next appended records.
       if (start > this.#progress.durable) await this.#writer.flushWithinBarrier();
       this.#segments.advanceLogStart(start);
       await this.#saveCheckpoint();
@@ -337,7 +337,7 @@ export class PartitionLog {
 
   /**
    * The method first flushes the log, and then saves a checkpoint with the new end. If the process stops after this
-   * checkpoint, the next start completes the truncation, but does not scan the records before the new end.
+   * checkpoint, the next start completes the truncation. That start does not need to scan the remaining records.
    */
   async #truncate(to: Offset): Promise<void> {
     const folder = this.#folder;
@@ -348,8 +348,8 @@ export class PartitionLog {
     const removed = this.segments.filter(({ base }) => base >= cut.base);
     segments.truncate(cut);
     await saveIndex(folder, cut, cut.end);
-    // If the first segment begins after `to`, the truncation removes all records. Producer snapshots with offsets above
-    // `to` then describe removed records.
+    // If the first segment begins after `to`, the truncation removes all records. In that case, the producer snapshots
+    // above `to` describe records that no longer exist.
     if (to < cut.end.offset) await deleteProducerSnapshots(folder, { above: to });
     await this.#saveTruncation(this.#progress.generation + 1);
     for (const { base } of removed) this.#reader.onSegmentRemoved(base);
@@ -359,8 +359,7 @@ export class PartitionLog {
 
   /**
    * Replaces the log by an empty log that begins at `start`. The producer snapshot must be durable before the log is
-   * reset. Without the producer snapshot, this replica could not detect duplicate batches if it became the leader after
-   * a crash.
+   * reset. Otherwise, after a crash, this replica could become the leader and be unable to detect duplicate batches.
    */
   async #reset(start: Offset, ownedProducers: Uint8Array): Promise<void> {
     const folder = this.#folder;

@@ -1,6 +1,6 @@
 /**
- * Three end offsets of a log. All batches before `assigned` have their offsets, all batches before `written` are in the
- * file, and all batches before `durable` survive a power failure. Callers can wait until one of these offsets reaches a
+ * Three end offsets of a log. All batches before `assigned` have received offsets. All batches before `written` are in
+ * the file. All batches before `durable` survive a power failure. Callers can wait until one of these offsets reaches a
  * certain value.
  */
 import { assert, type FaultError } from '../../base/assert.ts';
@@ -37,8 +37,8 @@ export class OffsetWaiters {
   }
 }
 
-// Tracks the three end offsets of a log: assigned >= written >= durable (S7). A truncation starts a new generation, so
-// that the log ignores the results of operations that started before the truncation.
+// Tracks the three end offsets of a log: assigned >= written >= durable (S7). A truncation starts a new generation. The
+// log ignores the results of operations that started in an older generation.
 
 export interface LogPosition {
   /** The owner of the log ignores positions of older generations. */
@@ -118,7 +118,7 @@ export class LogPositions {
 
   /**
    * Sets all three offsets to the new end after a truncation. The whole remaining log must be durable, and no write or
-   * flush may be running.
+   * flush may still be running.
    */
   onTruncated(end: Offset): void {
     assert(end <= this.#assigned, 'a truncation must not extend the log', { end, assigned: this.#assigned });
@@ -126,8 +126,8 @@ export class LogPositions {
   }
 
   /**
-   * Sets all three offsets to the new start after the log was replaced by an empty log. No write or flush may be
-   * running.
+   * Sets all three offsets to the new start after the log was replaced by an empty log. All writes and flushes must
+   * have finished.
    */
   onReset(start: Offset): void {
     this.#begin(start);

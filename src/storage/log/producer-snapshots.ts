@@ -30,8 +30,8 @@ const magic = 0x4f_44_50_53; // "ODPS"
 const headBytes = 20;
 
 /**
- * Saves a producer snapshot, and deletes old ones. The function never deletes the snapshot at the log start: the
- * batches before it no longer exist, so the broker could not rebuild this producer state.
+ * Saves a producer snapshot, and deletes old ones. The function never deletes the snapshot at the log start. The
+ * earlier batches no longer exist, so the broker could not rebuild this snapshot.
  */
 export async function saveProducerSnapshot(
   folder: LogFolder,
@@ -62,14 +62,14 @@ export async function findProducerSnapshot(folder: LogFolder, upTo: Offset): Pro
   return undefined;
 }
 
-/** Returns the offset of the oldest producer snapshot above `above`, or undefined if no such snapshot exists. */
+/** Returns the offset of the oldest producer snapshot after the offset `above`, or undefined if there is none. */
 export async function oldestSnapshotOffset(folder: LogFolder, above: Offset): Promise<Offset | undefined> {
   return (await listStates(folder)).findLast((offset) => offset > above);
 }
 
 /**
- * Deletes all producer snapshots above the offset `above`. If the log is empty and has a snapshot at `above`, the
- * function also deletes the snapshots below this offset, because they describe the log before its last reset.
+ * Deletes all producer snapshots whose offset is greater than `above`. If the log is empty and has a snapshot exactly
+ * at `above`, the function also deletes the older snapshots. They describe the log before its last reset.
  */
 export async function deleteProducerSnapshots(
   folder: LogFolder,
@@ -79,7 +79,7 @@ export async function deleteProducerSnapshots(
   const startsAtSnapshot = isEmpty && states.includes(above);
   const dropped = states.filter((offset) => offset > above || (startsAtSnapshot && offset < above));
   for (const offset of dropped) await removeState(folder, offset);
-  // Without this sync, a deleted snapshot could exist again after a crash, although the batches that it describes no
+  // Without this sync, a deleted snapshot could reappear after a crash, although the batches that it describes no
   // longer exist.
   if (dropped.length > 0) await folder.disk.syncFolder(folder.path);
 }

@@ -1,10 +1,10 @@
 /**
  * Reads batches from the segments.
  *
- * For each batch, the reader verifies the header, the order of the offsets, and the header checksum, because only this
- * broker has the header checksums. Consumers and followers verify the batch checksum themselves. For all other callers,
- * the reader verifies the batch checksum as well (`check`). When a batch is invalid, the reader verifies the whole
- * segment (`inspection.ts`): either the batch is damaged, or the index was wrong.
+ * For each batch, the reader verifies the header, the order of the offsets, and the header checksum. Only this broker
+ * has the header checksums. Consumers and followers verify the batch checksum themselves. For all other callers, the
+ * reader verifies the batch checksum as well (`check`). An invalid batch means that the batch is damaged or that the
+ * index is wrong. To find the cause, the reader verifies the whole segment (`inspection.ts`).
  */
 import { assert, FaultError } from '../../base/assert.ts';
 import type { EpochHistory } from '../../base/epoch-history.ts';
@@ -40,8 +40,8 @@ interface ActiveRead {
 }
 
 /**
- * Maximum number of reads that run at the same time. Only a bug can cause more reads, because the callers start far
- * fewer.
+ * Maximum number of reads that run at the same time. The callers start far fewer reads, so only a bug can exceed this
+ * limit.
  */
 const readsMax = 1_000_000;
 
@@ -49,8 +49,8 @@ interface SelectOptions {
   readonly ownedBytes: Uint8Array;
   readonly start: SegmentPoint;
   /**
-   * True if the position of the first batch comes from an index entry. The base offset of this batch must then be equal
-   * to the offset in the entry.
+   * True if the position of the first batch comes from an index entry. In that case, the base offset of the batch must
+   * equal the offset in the entry.
    */
   readonly startIsExact: boolean;
   readonly isAll: boolean;
@@ -71,8 +71,8 @@ interface SelectedBatches {
   /** Problem of the batch at `end`. */
   readonly flaw: BatchFlaw | undefined;
   /**
-   * If the next batch is incomplete in the buffer, the reader must read this number of bytes from `end` on. Undefined
-   * if the reader needs no more batches.
+   * If the next batch is incomplete in the buffer, the reader must read this number of bytes, starting at `end`. The
+   * value is undefined if the reader needs no more batches.
    */
   readonly bytesNeeded: number | undefined;
 }
@@ -105,8 +105,9 @@ function selectBatches(options: SelectOptions): SelectedBatches {
     const isWanted = nextOffset > from;
     if (isWanted) {
       const picked = at - (pickedFrom ?? at);
-      // The last offset of this batch is too high, so the reader does not return the batch. Only the batch checksum
-      // covers the last offset, so the reader verifies this checksum to make sure that the offset is not damaged.
+      // The last offset of this batch is too high, so the reader does not return the batch. But damage could be the
+      // cause of the high offset. Only the batch checksum protects this field, so the reader verifies the batch
+      // checksum.
       if (nextOffset > below)
         return run(baseOffset >= below || checksumMatches(ownedBytes, at) ? undefined : { type: 'bad-checksum' });
       if (picked > 0 && picked + sizeBytes > bytesMax) return run();
@@ -129,8 +130,8 @@ function checksumMatches(borrowedBytes: Uint8Array, at: number): boolean {
 }
 
 /**
- * Returns true if the batch follows the previous batch without a gap and has the same epoch. Almost all batches do, and
- * need no further checks. The complete checks in `checkBatch` take ten times as long.
+ * Returns true if the batch follows the previous batch without a gap and has the same epoch. This is true for almost
+ * all batches, and such batches need no further checks. The complete checks in `checkBatch` take ten times as long.
  */
 function isContiguous(fields: DataView, at: number, point: Offset, epoch: LeaderEpoch | undefined): boolean {
   const available = fields.byteLength - at;
@@ -172,9 +173,9 @@ export interface ReadRequest {
   /** The read returns only records below this offset, for example below the high watermark. */
   readonly below?: Offset;
   /**
-   * `whole`: the reader verifies header checksums and batch checksums. `stamps`: the reader verifies only the header
-   * checksums (the `.stamps` file). Reads for consumers and followers use `stamps`, because they verify the batch
-   * checksums themselves.
+   * With `whole`, the reader verifies header checksums and batch checksums. With `stamps`, the reader verifies only the
+   * header checksums (the `.stamps` file). Consumers and followers verify the batch checksums themselves, so their
+   * fetches use `stamps`.
    */
   readonly check: 'stamps' | 'whole';
   /** The next read with the same buffer overwrites the returned bytes. */
@@ -196,14 +197,14 @@ export interface LogReaderOptions {
 }
 
 /**
- * The reader remembers the position in the file at which each of the latest reads ended, up to this number of
- * positions. If the next read continues at such a position, it needs no index.
+ * Maximum number of file positions that the reader remembers. The reader remembers where recent reads ended, so that
+ * the next read can continue there without the index.
  */
 const cursorsMax = 64;
 const nothing = new Uint8Array(0);
 /**
- * Maximum number of inspections of a segment during one read. One inspection can be necessary because of a wrong index,
- * and one because of damage. If more inspections are necessary, the disk returns different data each time.
+ * Maximum number of inspections of a segment during one read. A wrong index can cause one inspection, and damage can
+ * cause another. More inspections are needed only if the disk returns different data on each read.
  */
 const inspectionsMax = 3;
 
@@ -245,7 +246,7 @@ export class LogReader {
     }
   }
 
-  /** Runs `act`, which renames segment files. Reads that start during this time wait until `act` has ended. */
+  /** Runs `act`, which renames segment files. New reads must wait until `act` has ended. */
   async duringSwap(act: () => Promise<void>): Promise<void> {
     assert(this.#swap === undefined, 'two segment swaps must not run at the same time');
     this.#swaps += 1;
@@ -259,8 +260,8 @@ export class LogReader {
   }
 
   /**
-   * Reads only once. If the log deletes the segment during the read, the method returns the same problem as for an
-   * offset before the start of the log.
+   * Reads only once. If the log deletes the segment during the read, the method reports that the offset is before the
+   * start of the log.
    */
   async #readOnce(request: ReadRequest): Promise<Result<ReadBatches, ReadProblem>> {
     const { segments, writer } = this.#options;
@@ -282,15 +283,15 @@ export class LogReader {
     }
   }
 
-  /** After this call, reads that are already running return only records below `end`. */
+  /** Limits all running reads to the records below `end`. */
   beforeTruncation(end: Offset): void {
     for (const read of this.#activeReads) read.below = offset(Math.min(read.below, end));
     this.#cursors.clear();
   }
 
   /**
-   * All records before the returned offset have a lower timestamp than `timestampMs`. A search for the first record
-   * with at least this timestamp can therefore begin at this offset. The result comes from the index of the segment.
+   * All records before the returned offset have a lower timestamp than `timestampMs`. A search for this timestamp can
+   * therefore begin at the returned offset. The offset comes from the index of the segment.
    */
   async floorByTime(segment: SegmentFacts, timestampMs: number): Promise<Offset | undefined> {
     const index = await this.#indexOf(segment);
@@ -315,7 +316,7 @@ export class LogReader {
         segment = segments.segmentAfter(segment.base);
         continue;
       }
-      // If a truncation removed the requested records during the read, the invalid bytes are no sign of damage.
+      // If a truncation removed the requested records during the read, the invalid bytes do not indicate damage.
       if (request.from >= limit.below) break;
       inspections += 1;
       if (inspections > inspectionsMax)
@@ -341,8 +342,8 @@ export class LogReader {
   }
 
   /**
-   * If the first batch is a placeholder that begins before `from`, the function shortens the placeholder, so that it
-   * begins at `from`. The log of the receiver may already contain a batch that ends at `from`.
+   * The first batch can be a placeholder that begins before `from`. The function moves the start of this placeholder to
+   * `from`, because the log of the receiver may already contain a batch that ends at `from`.
    */
   #finishRead(segment: Offset, run: SelectedBatches, from: Offset): ReadBatches {
     const { ownedBytes, end } = run;
@@ -385,8 +386,8 @@ export class LogReader {
         headerChecksums === undefined &&
         this.#cursors.delete(request.from)
       ) {
-        // The read began at the position at which a previous read ended. If the previous read ended with a damaged
-        // batch, this position can be wrong. The reader therefore looks up the position in the index, and reads again.
+        // This read began where a previous read ended. If the previous read ended with a damaged batch, this position
+        // can be wrong. The reader therefore looks up the position in the index, and reads again.
         start = await this.#startIn(segment, request.from);
         continue;
       }
@@ -428,8 +429,8 @@ export class LogReader {
             skipBytes: hint.baseOffset === from ? 0 : everyBytes,
             isExact: true,
           };
-    // If a damaged range lies between the indexed position and `from`, the read can begin at the end of this range,
-    // where the next intact batch begins.
+    // A damaged range can lie between the indexed position and `from`. In that case, the read starts at the first
+    // intact batch after this range.
     const damage = segments.damaged.findLast(
       (range) => range.segment === segment.base && range.to <= from && range.endPosition > indexed.position,
     );

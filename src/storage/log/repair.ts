@@ -2,8 +2,8 @@
  * Repairs damaged ranges with batches from another replica.
  *
  * The log treats the range as damaged until the whole segment is verified. If the process stops during a repair, the
- * range is therefore still marked as damaged. The log runs no append, flush or truncation while a repair writes to the
- * file.
+ * range is therefore still marked as damaged. While a repair is writing to the file, the log does not append, flush or
+ * truncate.
  *
  * Replicas compact their logs independently, so the batches of another replica may have a different size than the
  * damaged range. If the sizes differ, `copySegments` replaces the whole compacted part of the log.
@@ -48,9 +48,7 @@ export type RepairOutcome =
   | { readonly type: 'still-damaged' }
   | { readonly type: 'disk-refused'; readonly cause: DiskError };
 
-/**
- * The two logs differ from the offset `at` on: the other log does not contain records that are readable in this log.
- */
+/** The two logs diverge at the offset `at`: this log has readable records that the other log does not have. */
 interface LogsDiverged {
   readonly type: 'diverged';
   readonly at: Offset;
@@ -58,8 +56,8 @@ interface LogsDiverged {
 
 /**
  * Fetches batches from another replica. The first batch contains the offset `from`, or is the next batch after this
- * offset. The result is empty if the log of the other replica ends before `from`, and undefined if the replica did not
- * answer.
+ * offset. The result is empty if the log of the other replica ends before `from`. The result is undefined if the
+ * replica did not answer.
  */
 export type FetchBatches = (from: Offset) => Promise<Uint8Array | undefined>;
 
@@ -67,16 +65,16 @@ export interface RepairRequest {
   readonly range: DamagedRange;
   readonly fetch: FetchBatches;
   /**
-   * True if the damaged range is at the end of the log, and the log does not know which leader epochs the range
-   * contains. The broker must then fetch the missing batches from the leader, and not from another follower.
+   * True if the damaged range is at the end of the log and its leader epochs are unknown. In that case, the broker must
+   * fetch the missing batches from the leader, and not from another follower.
    */
   readonly isEndUnknown: boolean;
 }
 
-// An offset and a leader epoch identify a batch. The batches that this replica fetches must therefore have the same
-// leader epochs and the same total size as the damaged range that they replace. If the log already had the damage when
-// it was opened, it may not know all leader epochs in the range. The repair then also checks that both replicas have
-// the same epoch directly before or after the range.
+// An offset and a leader epoch identify a batch. The fetched batches must therefore have the same leader epochs and the
+// same total size as the damaged range. If the damage already existed when the log was opened, some leader epochs in
+// the range may be unknown. In that case, the repair also checks that both replicas have the same epoch directly before
+// or after the range.
 
 export type RepairProblem =
   | { readonly type: 'flawed'; readonly flaw: BatchFlaw }
@@ -116,8 +114,8 @@ export class RangeRepair {
   }
 
   /**
-   * True if the log does not know which epoch belongs to a fetched batch. The repair must then compare the epochs of
-   * both logs directly before or after the range.
+   * True if the log does not know which epoch a fetched batch should have. In that case, the repair must compare the
+   * epochs of both logs directly before or after the range.
    */
   get needsSecondSource(): boolean {
     return this.#trustsOrder;
@@ -159,8 +157,8 @@ export class RangeRepair {
 }
 
 // Replaces the compacted part of a damaged log with a copy from another replica. A copy of only one segment would not
-// be safe: the other replica may have already deleted a tombstone in this segment, and this log could still contain the
-// record that the tombstone deletes in another segment. The log counts as damaged until the copy is complete.
+// be safe. The other replica may already have removed a tombstone from that segment. Another segment of this log could
+// still contain an older record with the same key. The log counts as damaged until the copy is complete.
 
 interface SegmentCopyOptions extends SwapContext {
   readonly writer: LogWriter;
@@ -201,8 +199,8 @@ async function copySegments(options: SegmentCopyOptions, request: RepairRequest)
 }
 
 /**
- * Returns false if the previous entry in the list has the same epoch. Two entries have the same epoch if this epoch
- * begins in the replaced part of the log and continues after it.
+ * Returns false if the previous entry in the list has the same epoch. This happens when an epoch begins in the replaced
+ * part of the log and continues after it.
  */
 function startsNewEpoch({ epoch }: EpochStart, at: number, all: readonly EpochStart[]): boolean {
   return all[at - 1]?.epoch !== epoch;
@@ -300,8 +298,8 @@ class SegmentCopy {
   }
 
   /**
-   * Checks that the copied segments fit the rest of this log. The records after the copied segments do not change, so
-   * both logs must have the same leader epoch directly after the copied segments.
+   * Checks that the copied segments fit the rest of this log. The later records do not change, so both logs must have
+   * the same leader epoch directly after the copied segments.
    */
   async #findDivergence(): Promise<RepairOutcome | undefined> {
     const { segments } = this.#options;
@@ -320,10 +318,10 @@ class SegmentCopy {
   }
 
   /**
-   * Returns the first offset at which the epochs of the two logs differ. Two logs with the same epoch at one offset are
-   * equal up to this offset. The method skips damaged ranges whose epochs this log may not know. It does not skip a
-   * range at the end of the log if the damage was found after the log was opened, because the log then knows the
-   * epochs.
+   * Returns the first offset at which the epochs of the two logs differ. If two logs have the same epoch at an offset,
+   * they are equal up to that offset. The method skips damaged ranges, because this log may not know their epochs. The
+   * exception is a damaged range at the end of the log. If this damage was found after the log was opened, its epochs
+   * are known.
    */
   #firstDifference(theirs: EpochHistory, last: Offset): Offset | undefined {
     const { epochs, damaged, active } = this.#options.segments;
@@ -344,8 +342,8 @@ export class SegmentRepairer {
   }
 
   /**
-   * Replaces the damaged range by batches of another replica. In a compacted log, the other replica may have different
-   * batches, which do not fit into the range. The method then replaces all compacted segments.
+   * Replaces the damaged range with batches from another replica. In a compacted log, the other replica may have
+   * different batches, which do not fit into the range. In that case, the method replaces all compacted segments.
    */
   async repair(request: RepairRequest): Promise<RepairOutcome> {
     const { segments, writer } = this.#options;
@@ -388,9 +386,9 @@ export class SegmentRepairer {
   }
 
   /**
-   * Checks that both logs have the same leader epoch directly before or after the damaged range. Two logs with the same
-   * epoch at one offset are equal up to this offset. The batches of the two logs can differ, because replicas compact
-   * their logs independently.
+   * Checks that both logs have the same leader epoch directly before or after the damaged range. If two logs have the
+   * same epoch at an offset, they are equal up to that offset. Their stored batches can still differ, because replicas
+   * compact their logs independently.
    */
   async #checkNeighbours({ range, fetch, isEndUnknown }: RepairRequest): Promise<RepairOutcome | undefined> {
     const { from, to } = range;

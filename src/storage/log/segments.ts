@@ -75,7 +75,7 @@ export class LogSegments {
     return this.#logStartOffset;
   }
 
-  /** Damaged ranges, sorted by position. Readers depend on the order of the damaged ranges. */
+  /** Damaged ranges, sorted by position. Readers depend on this order. */
   get damaged(): readonly DamagedRange[] {
     return this.#damaged;
   }
@@ -106,8 +106,8 @@ export class LogSegments {
   }
 
   /**
-   * Returns the contents of a new checkpoint. Epochs that begin after the recovery point are not stored, because a
-   * restart scans the batches after the recovery point and finds these epochs there.
+   * Returns the contents of a new checkpoint. The checkpoint omits the epochs that begin after the recovery point. A
+   * restart finds them when it scans that part of the log.
    */
   checkpoint(generation: number, isTruncating = false): LogCheckpoint {
     const { offset } = this.#recoveryPoint;
@@ -162,8 +162,8 @@ export class LogSegments {
     this.#active = active;
     this.#recoveryPoint = recoveryPointAt(active);
     this.#damaged = this.#damaged.flatMap((range) => truncateRange(range, active));
-    // If the truncation removes compacted records, new records will get the same offsets, and they are not compacted
-    // yet.
+    // If the truncation removes compacted records, new records will get the same offsets. The new records must not
+    // count as compacted.
     this.#compactionPasses = passesBefore(this.#compactionPasses, active.base);
     this.epochs.truncateTo(end);
     this.#assertOrdered();
@@ -262,9 +262,8 @@ export class LogSegments {
   }
 
   /**
-   * Removes the epochs that end before `base`. If an epoch begins before `base` and ends after it, its start offset
-   * does not change. With a higher start offset, the epoch could begin after the recovery point, and the next
-   * checkpoint would not store it.
+   * Removes the epochs that end before `base`. An epoch that crosses `base` keeps its start offset. With a higher start
+   * offset, the epoch could begin after the recovery point, and the next checkpoint would not store it.
    */
   #dropEpochsBefore(base: Offset): void {
     const reaching = this.epochs.starts.findLast(({ start }) => start <= base);
@@ -340,9 +339,9 @@ function joinRanges(one: DamagedRange, other: DamagedRange): DamagedRange {
 }
 
 /**
- * Starts a new segment. The caller must run this function within a barrier, and the active segment and its header
- * checksums must already be durable. Each segment is therefore durable before the next segment exists (S7). If bytes
- * are missing in a segment that has a successor, the cause is a disk fault and not a crash.
+ * Starts a new segment. The caller must run this function within a barrier. The active segment and its header checksums
+ * must already be durable. Each segment is therefore durable before the next segment exists (S7). If bytes are missing
+ * in any segment except the last one, the cause is a disk fault and not a crash.
  */
 export async function rollSegment(
   folder: LogFolder,

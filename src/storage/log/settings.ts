@@ -9,8 +9,8 @@ import { segmentBytesLimit } from '../segment/header-checksums.ts';
 import type { DamagedRange, SegmentFacts } from '../segment/segment.ts';
 
 /**
- * Returns true if a write failed because the disk is full. Such a write has lost no data. The function returns false
- * for a failed sync, which may have lost data even if the disk is full.
+ * Returns true if a write failed because the disk is full. Such a write has lost no data. A failed sync may have lost
+ * data, so the function always returns false for a sync.
  */
 export function isOutOfSpace(cause: unknown): boolean {
   const error = findDiskError(cause);
@@ -39,14 +39,14 @@ export interface OpenReport {
   readonly scannedBytes: number;
   readonly dropped: TruncatedEnd | undefined;
   readonly damaged: readonly DamagedRange[];
-  /** Checkpoint and index files that were missing or damaged, and that the loader rebuilt from the batches. */
+  /** The files that were missing or damaged. The loader has rebuilt them. */
   readonly rebuilt: readonly ('checkpoint' | 'checkpoint-copy' | 'index')[];
   readonly lostStart: { readonly from: Offset; readonly to: Offset } | undefined;
 }
 
 /**
  * Selects when the log flushes the appended batches. With every policy, the log also flushes before it starts a new
- * segment, before it moves the recovery point, and before it closes.
+ * segment, moves the recovery point, or closes.
  */
 export type FlushPolicy =
   /**
@@ -71,11 +71,13 @@ export interface LogSettings {
   readonly segmentBytesMax: number;
   /**
    * Maximum time difference between the first batch and the last batch of a segment. If the next batch would exceed it,
-   * the log starts a new segment. Without this limit, the records of a log with few writes would never expire, because
-   * retention does not delete the active segment.
+   * the log starts a new segment. Retention does not delete the active segment. Without this limit, records would never
+   * expire in a log that receives little data.
    */
   readonly segmentAgeMsMax: number;
-  /** True for a compacted log: its replicas may differ in their bytes, but all have the last record of each key. */
+  /**
+   * True for a compacted log. Its replicas may contain different bytes, but they all have the last record of each key.
+   */
   readonly isCompacted: boolean;
   readonly indexEveryBytes: number;
   /** Maximum number of bytes after the recovery point. A restart after a crash must scan all these bytes. */
@@ -127,8 +129,8 @@ export function rollIsDue(
 
 export interface RetentionRule {
   /**
-   * Retention deletes the oldest segment if the remaining segments together still have at least this size. If the value
-   * is undefined, no segment is deleted because of the size of the log.
+   * Retention deletes the oldest segment if the remaining segments together still have at least this many bytes. If the
+   * value is undefined, no segment is deleted because of the size of the log.
    */
   readonly bytesMax: number | undefined;
   /**
@@ -149,8 +151,8 @@ export function isExpired({ sizeBytes, next, maxTimestampMs }: SegmentFacts, rul
 }
 
 /**
- * Returns the offset at which the log begins after retention. Retention never deletes the active segment, and deletes
- * segments without timestamps only because of the size of the log.
+ * Returns the offset at which the log begins after retention. Retention never deletes the active segment. It deletes a
+ * segment without timestamps only if the log is too large.
  */
 export function retentionStart(
   { bytesMax, keepFromMs, below }: RetentionRule,

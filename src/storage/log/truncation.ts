@@ -1,8 +1,8 @@
 /**
  * Truncates a log in steps, so that a restart can finish an interrupted truncation.
  *
- * The first checkpoint of a truncation announces the new end of the log and is durable before any record is removed.
- * The log appends new batches only after the second checkpoint is durable (S7). Before this moment, a restart would
+ * A truncation saves two checkpoints. The first contains the new end of the log, and is durable before any record is
+ * removed. The log appends new batches only after the second checkpoint is durable (S7). Until then, a restart would
  * repeat the truncation and could remove the new batches.
  */
 import { assert } from '../../base/assert.ts';
@@ -46,8 +46,8 @@ export async function finishTruncation(folder: LogFolder, begun: LogCheckpoint):
 }
 
 /**
- * Returns the last segment as it will be after the truncation. If `to` is within a batch, the whole batch is removed,
- * so the log can end before `to`.
+ * Returns the last segment as it will be after the truncation. If `to` is in the middle of a batch, the whole batch is
+ * removed, so the log can end before `to`.
  */
 export async function findTruncationPoint(
   { folder, segments, settings }: { folder: LogFolder; segments: LogSegments; settings: LogSettings },

@@ -1,7 +1,7 @@
 /**
  * Verifies all files of a log without changing them, for `odradek storage verify`. The verification uses the same rules
  * as a restart (`segment/scan.ts`): the `.stamps` file of each segment contains the durable length of the segment.
- * Invalid data within the durable length is damage, and invalid data after it is an incomplete write.
+ * Invalid data within this length is damage. Invalid data beyond this length is an incomplete write.
  */
 import { EpochHistory } from '../../base/epoch-history.ts';
 import { offset, type Offset } from '../../base/positions.ts';
@@ -105,8 +105,8 @@ export function isDamaged({ findings }: Pick<VerifiedLog, 'findings'>): boolean 
 }
 
 /**
- * If a running broker changes the segments during the verification, the verification starts again, up to this number of
- * attempts.
+ * Maximum number of attempts. The verification starts again if a running broker has changed the segments in the
+ * meantime.
  */
 const attemptsMax = 5;
 
@@ -147,8 +147,8 @@ async function verifyOnce(
 }
 
 /**
- * If the process stopped while it replaced segments by compacted segments, the new files still have the extension
- * `.cleaned`. The returned folder uses these files instead of the original files.
+ * If the process stopped during a segment swap, the new files still have the extension `.cleaned`. The returned folder
+ * uses these files instead of the original files.
  */
 function afterSwap(folder: LogFolder, { swapping }: LogCheckpoint, names: readonly string[]): LogFolder {
   const { disk, path, handles } = folder;
@@ -277,8 +277,8 @@ class Verification {
   }
 
   /**
-   * Compares the leader epoch of the batch with the epoch history in the checkpoint. The header checksum has already
-   * confirmed the epoch of the batch, so a difference means that the epoch history is wrong.
+   * Compares the leader epoch of the batch with the epoch history in the checkpoint. If they differ, the history is
+   * wrong, because the header checksum has already confirmed the epoch of the batch.
    */
   #onBatch(file: string, batch: ScannedBatch, hints: SegmentIndexChecker): void {
     const { baseOffset, nextOffset, leaderEpoch, position } = batch;

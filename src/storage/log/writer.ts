@@ -1,12 +1,12 @@
 /**
  * Writes batches to the active segment and flushes them.
  *
- * Batches that are appended during a write join the next write, and batches that are written during a flush share the
- * next flush (group commit).
+ * While a write is running, new batches wait for the next write. While a flush is running, newly written batches wait
+ * for the next flush (group commit).
  *
- * A **barrier** (roll, truncation, close) waits for the running write and flush, and blocks new ones until the barrier
- * ends. After any failure, the log accepts no operations (S5, S6): a failed write may have stored some of its bytes,
- * and a failed sync may have lost bytes although reads from memory still return them.
+ * A **barrier** (roll, truncation, close) waits until the current write and flush have finished. It then blocks new
+ * writes and flushes until it ends. After any failure, the log accepts no operations (S5, S6). A failed write may have
+ * stored only some of its bytes. A failed sync may have lost bytes, although the page cache still returns them.
  */
 import { mergeAdjacentParts } from '../../base/adjacent-parts.ts';
 import { assert, FaultError, InvariantError } from '../../base/assert.ts';
@@ -47,8 +47,8 @@ class LogLocks {
   }
 
   /**
-   * Returns true if the caller may start the write or flush. Returns false if another write or flush of the same kind
-   * is running, or if a barrier is waiting or running.
+   * Returns true if the caller may start the operation (a write or a flush). Returns false if another operation of the
+   * same kind is running, or if a barrier is waiting or running.
    */
   tryAcquire(operation: LogOperation): boolean {
     if (this.#busy[operation] || this.#barrierRuns || this.#barriers.length > 0) return false;
@@ -96,7 +96,7 @@ class LogLocks {
 interface PendingAppend {
   readonly batches: readonly StoredBatch[];
   readonly awaited: RequiredDurability;
-  /** Number of batches of this append that are already written. A large append can need several writes. */
+  /** Number of batches that have already been written for this append. A large append can need several writes. */
   takenCount: number;
   readonly resolve: () => void;
   readonly reject: (fault: FaultError) => void;
@@ -104,8 +104,8 @@ interface PendingAppend {
 
 interface BatchToWrite extends PlacedBatch, HeaderChecksum {
   /**
-   * True if there is an offset gap before the batch, or if the batch starts a new epoch. After a restart, such a batch
-   * is valid only if it has a header checksum.
+   * True if there is an offset gap before the batch, or if the batch starts a new epoch. A restart accepts such a batch
+   * only if it has a header checksum.
    */
   readonly isEssential: boolean;
 }
@@ -117,7 +117,7 @@ interface WriteBatch {
   /** True if the log must write the header checksums together with the batches. */
   readonly hasEssential: boolean;
   readonly isAwaitedDurable: boolean;
-  /** Appends whose last batch is in this write. */
+  /** The append calls whose last batch is in this write. */
   readonly appends: readonly PendingAppend[];
 }
 
@@ -180,8 +180,8 @@ function takeWriteBatch(
 }
 
 /**
- * Before a write, the log copies adjacent buffers that are smaller than this size into one buffer. This copy costs less
- * than writing many small buffers.
+ * Before a write, the log merges adjacent buffers that are smaller than this size. Copying them costs less than writing
+ * many small buffers.
  */
 const mergeBelowBytes = 4096;
 const mergedBytesMax = 64 * 1024;
@@ -212,21 +212,20 @@ function mergeSmallBuffers(buffers: readonly Uint8Array[]): readonly Uint8Array[
 }
 
 /**
- * Delay between a flush and the write of the durable length of the segment. Without this delay, every flush would need
- * a second write and would cost twice as much.
+ * After a flush, the log waits this long before it writes the durable length of the segment. Without this delay, every
+ * flush would need an extra write and would cost twice as much.
  */
 const markDelayMs = 50;
 /**
- * The log writes the header checksums when this number of entries is waiting. Together, these entries fill a page of 4
- * KiB.
+ * The log writes the header checksums when this many entries are waiting. Together, these entries fill a page of 4 KiB.
  */
 const waitingEntriesMax = 128;
 
 /**
  * Writes the `.stamps` file of the active segment: header checksums of the batches, and the durable length. An
  * **essential** header checksum belongs to a batch that follows an offset gap or starts a new epoch. The log writes an
- * essential header checksum together with its batch, and one flush syncs the checksum and the batch, because a restart
- * rejects the batch without this checksum.
+ * essential header checksum together with its batch, and one flush syncs both. If the checksum were missing, a restart
+ * would reject the batch.
  */
 class HeaderChecksumWriter {
   readonly #options: Pick<LogWriterOptions, 'folder' | 'segments' | 'clock'>;
@@ -253,8 +252,8 @@ class HeaderChecksumWriter {
   }
 
   /**
-   * Time until the log must write to the `.stamps` file: 0 means now, and Infinity means that the log has nothing to
-   * write.
+   * Time until the log must write to the `.stamps` file. The value 0 means now. Infinity means that the log has nothing
+   * to write.
    */
   get dueInMs(): number {
     if (this.#waiting.length >= waitingEntriesMax) return 0;
@@ -328,16 +327,13 @@ export interface LogWriterOptions {
 
 /** Maximum number of appends that wait for a write. Only a bug can cause more. */
 const appendsWaitingMax = 1 << 20;
-/**
- * If a batch is larger than this limit, the log writes and flushes the batch in two steps, so that the next write can
- * run during the flush.
- */
+/** Above this batch size, the write and the flush are two separate steps. The next write can run during the flush. */
 const durableWriteBytesMax = 128 * 1024;
 
 /**
- * Flush limits for batches whose flush is not urgent: a follower that is far behind its leader copies them, and no
- * produce request waits for them. Each flush delays the flushes of all other logs on the disk, so one flush covers many
- * of these batches.
+ * Flush limits for the batches that a follower copies while it is far behind its leader. No produce request waits for
+ * these batches, so their flush is not urgent. Each flush delays the flushes of all other logs on the disk, so one
+ * flush covers many of these batches.
  */
 const backgroundFlush = { bytes: 256 * 1024, ms: 1000 };
 
@@ -357,8 +353,8 @@ export class LogWriter {
   #wakeTimer: Timer | undefined;
   #failure: FaultError | undefined;
   /**
-   * After a failure, reads return only records below this offset, because the records after it may be lost. Undefined
-   * while the log has no failure.
+   * After a failure, the log returns only records below this offset, because later records may be lost. The value is
+   * undefined until the log fails.
    */
   #confirmedEnd: Offset | undefined;
   #isRollRequested = false;
@@ -457,16 +453,15 @@ export class LogWriter {
     await this.#headerChecksums.write();
     await folder.use(active.base, 'log', (file) => file.sync());
     await folder.use(active.base, 'stamps', (file) => file.sync());
-    // The writer stores the durable length after the header checksums are synced. If the durable length were stored
-    // first, a crash could leave batches within this length without header checksums, and a restart would treat them as
-    // damage.
+    // The writer syncs the header checksums first, and then stores the durable length. In the opposite order, a crash
+    // could leave durable batches without header checksums. A restart would treat these batches as damage.
     if (this.#onFlushed(progress.generation, active.end)) onProgress(progress.position);
     await this.#headerChecksums.write();
   }
 
   /**
-   * Prepares the writer for a new active segment. The active segment changes when the log starts a new segment, is
-   * truncated or is reset. The caller must run this function within a barrier.
+   * Prepares the writer for a new active segment. The active segment changes after a roll, a truncation or a reset. The
+   * caller must run this function within a barrier.
    */
   restart(bytesOfHeaderChecksums = 0): void {
     this.#headerChecksums = new HeaderChecksumWriter(this.#options, bytesOfHeaderChecksums);
@@ -515,8 +510,8 @@ export class LogWriter {
   }
 
   /**
-   * Returns true if the log should write and flush the batches with a single call. A single call is faster if every
-   * caller waits until its batches are durable, and if no other flush is necessary or running.
+   * Returns true if the log should write and flush the batches with a single call. A single call is faster under two
+   * conditions: every caller waits for durability, and no other flush is necessary or running.
    */
   #mayWriteDurably({ sizeBytes, hasEssential, isAwaitedDurable }: WriteBatch): boolean {
     const { progress, flushes } = this.#options;
@@ -626,7 +621,7 @@ export class LogWriter {
     });
   }
 
-  /** Runs one flush, which covers the bytes that were written before the start of its sync. */
+  /** Runs one flush. All bytes that were written before the start of the sync become durable. */
   async #flushOnce(): Promise<void> {
     const { folder, segments, progress, clock, onProgress } = this.#options;
     const { active } = segments;
@@ -698,8 +693,8 @@ export class LogWriter {
   }
 
   /**
-   * Stops the log after an error, and returns the failure that all later writes get. An `InvariantError` is a bug, so
-   * the method throws it again.
+   * Stops the log after an error, and returns the failure with which all later writes are rejected. An `InvariantError`
+   * is a bug, so the method throws it again.
    */
   #fail(cause: unknown, operation?: LogOperation): FaultError {
     if (cause instanceof InvariantError) throw cause;

@@ -1,7 +1,7 @@
 /**
  * Writes the changes of the Raft store, one batch at a time, to the key-value store and to the redo log. After any
- * failure, every call of the writer rejects, because the writer no longer knows which data is on the disk. After a
- * failed sync, reads can return bytes that are only in memory.
+ * failure, the writer rejects every call, because it no longer knows which data is on the disk. After a failed sync,
+ * reads can return bytes that are only in memory.
  */
 import { assert, FaultError, InvariantError } from '../../base/assert.ts';
 import type { KeyValueStore } from '../../ports/key-value-store.ts';
@@ -93,8 +93,8 @@ export class RaftBatchWriter {
       await settleAll([this.#store.batch(writes, { sync: true }), this.#redoLog.write({ state: next, redo: records })]);
     } else {
       // The batch is too large for the redo log. The slot of the redo log therefore contains only the state record,
-      // without the log entries. The slot proves that the key-value store has synced the batch, so the slot is written
-      // after this sync.
+      // without the log entries. The slot serves as proof that the key-value store has synced the batch. It must
+      // therefore be written after this sync.
       await this.#store.batch(writes, { sync: true });
       await this.#redoLog.write({ state: next, redo: undefined });
     }
@@ -103,8 +103,8 @@ export class RaftBatchWriter {
   }
 
   /**
-   * Deletes entries before the start of the log, without a sync. If the deleted entries exist again after a crash, the
-   * next start deletes them again.
+   * Deletes the entries that precede the start of the log, without a sync. If they reappear after a crash, the next
+   * start deletes them again.
    */
   async dropEntries({ from, to }: { from: number; to: number }): Promise<void> {
     assert(to <= this.state.logStart.index, 'entries after the start of the log must not be deleted', { from, to });

@@ -13,9 +13,8 @@
  *                                          | damaged                                     |
  *   anything else, or unreadable           | the store or the slot lost several batches  | damaged
  *
- * With this comparison, the store detects when the key-value store or the redo log lost an acknowledged batch. The
- * store cannot detect a loss if both of them contain the same old state, for example because an operator has restored
- * an old copy of the directory.
+ * This comparison shows whether the key-value store or the redo log has lost an acknowledged batch. It cannot detect a
+ * loss if both contain the same old state, for example because an operator has restored an old copy of the directory.
  */
 import { assertUnreachable } from '../../base/assert.ts';
 import type { DirectoryId } from '../../base/ids.ts';
@@ -56,9 +55,8 @@ export type RecoveryVerdict =
   | { readonly type: 'write-slot'; readonly state: EncodedState };
 
 /**
- * Returns the newest slot of the redo log. The Raft store calls this function before it opens the key-value store: if
- * the redo log shows damage, the files of the key-value store must not change, and LevelDB changes files when it opens
- * them.
+ * Returns the newest slot of the redo log. The Raft store calls this function before it opens the key-value store,
+ * because LevelDB changes files when it opens them. If the redo log shows damage, these files must not change.
  */
 export function decideNewestSlot(slots: SlotReadings, directory: DirectoryId): Result<SlotContent, RaftDamage> {
   const [first, second] = slots.map(contentOf);
@@ -83,8 +81,8 @@ export function decideRecovery(slot: SlotContent, stored: EncodedState): Result<
   if (ahead === 0 && stored.crc === written.crc) return ok({ type: 'agree', state: stored });
   if (ahead === 1 && stored.state.previousCrc === written.crc) return ok({ type: 'write-slot', state: stored });
   if (ahead === -1 && written.state.previousCrc === stored.crc) {
-    // The slot contains no records, so the key-value store had already synced this batch when the slot was written. The
-    // key-value store has lost the batch since then.
+    // A slot without records is written only after the key-value store has synced the batch. The key-value store must
+    // therefore have lost the batch later.
     if (slot.redo === undefined) return refusedAsDamaged('the key-value store lost its last batch', facts);
     return ok({ type: 'redo', state: written, redo: slot.redo });
   }
@@ -112,13 +110,13 @@ function describeSlot(slot: SlotReading): string {
 interface LogScan {
   readonly log: RaftLogIndex;
   readonly recent: readonly RaftEntryRecord[];
-  /** Keys of entries that are before the start of the log, and still have to be deleted. */
+  /** Keys that still have to be deleted, because their entries precede the start of the log. */
   readonly surplusKeys: readonly string[];
 }
 
 /**
- * Number of entries that the scan loads into memory together. The number is small, because an entry can have several
- * megabytes.
+ * Number of entries that the scan loads into memory at once. The number is small, because the size of an entry can be
+ * several megabytes.
  */
 const pageEntriesMax = 32;
 
@@ -146,8 +144,8 @@ async function scanLog(
       onEntry?.({ index, term, payload });
       recent.push({ index, term, payload });
       recentBytes += entryBytes(payload);
-      // The loop removes old entries only when the list has twice its maximum size. If it removed entries after each
-      // page, it would copy the whole list each time.
+      // The loop removes old entries only when the list has grown to twice its maximum size. If it removed entries
+      // after each page, it would copy the whole list each time.
       if (recentBytes <= recentBytesMax * 2) continue;
       recent = newestEntries(recent, recentBytesMax);
       recentBytes = recent.reduce((sum, each) => sum + entryBytes(each.payload), 0);
@@ -155,7 +153,7 @@ async function scanLog(
     const last = page.at(-1);
     if (last === undefined) break;
     const next = `${last[0]} `;
-    // A damaged store can return keys in the wrong order, and the scan would then never end.
+    // A damaged store can return keys in the wrong order, which would make the scan run forever.
     if (next <= from) return refusedAsDamaged('the keys of the key-value store are out of order', { key: last[0] });
     from = next;
   }
@@ -199,16 +197,13 @@ function entryBytes(payload: Uint8Array): number {
 
 export interface RaftStoreOptions {
   readonly disk: Disk;
-  /**
-   * Opens the key-value stores. The paths of the key-value stores must be relative to the same root folder as the paths
-   * of `disk`.
-   */
+  /** Opens the key-value stores. Their paths must be relative to the same root folder as the paths of `disk`. */
   readonly stores: KeyValueStores;
   /** The storage directory, which this process has locked. The Raft store is in a subfolder of this directory. */
   readonly directory: StorageDirectory;
-  /** Maximum size of the newest entries that `takeContent` returns. */
+  /** Maximum total size of the newest entries that `takeContent` returns. */
   readonly recentBytesMax: number;
-  /** The store calls this function with each entry of the log, in order, while it opens. */
+  /** While the store is opening, it calls this function with each entry of the log, in order. */
   readonly onEntry?: (entry: RaftEntryRecord) => void;
 }
 
@@ -268,8 +263,8 @@ export async function openRaftFiles(options: RaftStoreOptions): Promise<Result<O
 }
 
 /**
- * Creates the files of a new store. The function writes an empty batch into each slot of the redo log. If a slot is
- * unreadable later, the reason is therefore damage or an interrupted write.
+ * Creates the files of a new store. The function writes an empty batch into each slot of the redo log. An unreadable
+ * slot therefore always means damage or an interrupted write.
  */
 async function makeFiles({ disk, directory, stores }: RaftStoreOptions): Promise<Result<KeyValueStore, RaftDamage>> {
   const folder = raftFolder(directory);
@@ -277,15 +272,15 @@ async function makeFiles({ disk, directory, stores }: RaftStoreOptions): Promise
   if (slots.some((slot) => slot.type === 'whole' && slot.content.state.state.sequence > 1))
     return refusedAsDamaged('the directory contains a raft store that the file "meta" does not list');
   await disk.makeFolder(raftSnapshotsFolder(directory));
-  // The key-value store would create its folder itself, but then the name of the folder could not be synced.
+  // The code does not let the key-value store create its own folder, because the name of the folder must be synced.
   await disk.makeFolder(storePath(folder));
   const store = await stores.open(storePath(folder));
   const first = firstState(directory.directoryId);
   const second = encodeState({ ...first.state, sequence: 1, previousCrc: first.crc });
   try {
     const redoLog = await RedoLog.open(disk, folder);
-    // These writes can run in any order. If a crash interrupts the writes, `meta` does not list the store yet, and the
-    // next start creates the store again.
+    // The order of these writes does not matter. If a crash interrupts them, `meta` does not list the store yet, and
+    // the next start creates the store again.
     await settleAll([
       store.batch([{ type: 'put', key: stateKey, value: second.bytes }], { sync: true }),
       redoLog.write({ state: first, redo: [] }),
@@ -344,10 +339,9 @@ async function recover(
 }
 
 /**
- * Writes the recovered state again, because it may not be on the disk: after the process was killed or a sync has
- * failed, a restart can read bytes that are only in the memory of the kernel. The function first writes to the
- * key-value store. The slot may contain only the state without the records, and such a slot must be written after the
- * key-value store is synced.
+ * Writes the recovered state again, because it may not be on the disk. If the process was killed or a sync failed, a
+ * restart can read bytes that exist only in the page cache. The function writes to the key-value store first, and then
+ * to the slot. This order is required if the slot contains only the state and not the records.
  */
 async function completeRecovery({
   store,
@@ -389,9 +383,7 @@ async function readState(store: KeyValueStore): Promise<Result<EncodedState, Raf
   return state.ok ? state : refusedAsDamaged(state.problem);
 }
 
-/**
- * Deletes entries without a sync. If the deleted entries exist again after a crash, the next start deletes them again.
- */
+/** Deletes entries without a sync. If they reappear after a crash, the next start deletes them again. */
 async function dropKeys(store: KeyValueStore, keys: readonly string[]): Promise<void> {
   for (let at = 0; at < keys.length; at += surplusKeysPerBatchMax) {
     const batch = keys.slice(at, at + surplusKeysPerBatchMax);
@@ -404,7 +396,7 @@ async function dropKeys(store: KeyValueStore, keys: readonly string[]): Promise<
 
 /**
  * If the key-value store reports damage, the function returns a problem that tells the operator to replace the voter.
- * The function throws all other errors again, because they may be temporary.
+ * The function rethrows all other errors, because they may be temporary.
  */
 async function orDamage<Value>(what: string, read: () => Promise<Value>): Promise<Result<Value, RaftDamage>> {
   try {

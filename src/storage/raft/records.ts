@@ -2,8 +2,8 @@
  * The records of the Raft store: their formats, their keys, and the errors for damaged records.
  *
  * The store repairs a damaged record only if it has a correct copy of this record. Otherwise, the store does not open,
- * and the error explains what to do: a voter with a shorter or wrong log could vote twice, or lose entries that it has
- * acknowledged.
+ * and the error explains what to do. With a shorter or wrong log, a voter could vote twice or lose acknowledged
+ * entries.
  */
 import { assert, FaultError, type Facts } from '../../base/assert.ts';
 import { directoryId, parseNodeId, voterId, type DirectoryId, type VoterId } from '../../base/ids.ts';
@@ -124,7 +124,9 @@ export function encodeState(state: RaftState): EncodedState {
   return { state, bytes, crc: checksumAfter(bytes) };
 }
 
-/** The returned state refers to the memory of `ownedBytes`. The returned problem is a sentence for the operator. */
+/**
+ * The returned state refers to the memory of `ownedBytes`. If decoding fails, the result is a message for the operator.
+ */
 export function decodeState(ownedBytes: Uint8Array): Result<EncodedState, string> {
   if (ownedBytes.length !== stateRecordBytes) return refused('the state record has the wrong length');
   const reader = new ByteReader(ownedBytes);
@@ -148,7 +150,7 @@ export function decodeState(ownedBytes: Uint8Array): Result<EncodedState, string
 }
 
 /**
- * Checks before every write that the fields of a state do not contradict each other, so that a bug cannot make an
+ * Checks that the fields of a state are consistent. The check runs before every write, so that a bug cannot make an
  * invalid state durable.
  */
 function assertHoldsTogether({ hardState, logStart, logLast, snapshot }: RaftFacts): void {
@@ -237,7 +239,7 @@ export function encodeEntryRecord(entry: ChainedEntry): Uint8Array {
     .finishWithChecksum();
 }
 
-/** The payload is a view into `ownedRecord`. The returned problem is a sentence for the operator. */
+/** The payload is a view into `ownedRecord`. If decoding fails, the result is a message for the operator. */
 export function decodeEntryRecord(ownedRecord: Uint8Array): Result<ChainedEntry, string> {
   if (ownedRecord.length < entryHeaderBytes) return refused('a log entry is shorter than its header');
   const reader = new ByteReader(ownedRecord);
@@ -272,8 +274,8 @@ export interface PlacedRecord {
 
 /**
  * Returns the writes of one batch. If the log becomes shorter, the batch also deletes all old entries after the new
- * end. Without this deletion, the log would contain the old entries again when it becomes longer. The entries before
- * the start of the log are deleted later.
+ * end. Without this deletion, the old entries would reappear when the log grows again. The entries before the start of
+ * the log are deleted later.
  */
 export function writesForState({
   lastBefore,

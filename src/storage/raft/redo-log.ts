@@ -61,8 +61,8 @@ export function encodeSlot({ state, redo }: SlotContent): Uint8Array {
 }
 
 /**
- * Decodes the batch in a slot. If the slot contained a longer batch before, the end of the longer batch is still in the
- * file, and the function ignores it.
+ * Decodes the batch in a slot. The file can still contain the end of an earlier, longer batch. The function ignores
+ * those bytes.
  */
 export function decodeSlot(ownedBytes: Uint8Array): Result<SlotContent, string> {
   if (ownedBytes.length < headBytes) return refused('a slot of the redo log is shorter than its header');

@@ -24,7 +24,7 @@ export interface SnapshotHeader {
   readonly context: Uint8Array;
 }
 
-/** Size of a chunk; one read or message contains at most one chunk. */
+/** Size of a chunk. Each read and each message contains at most one chunk. */
 export const chunkBytes = 256 * 1024;
 const contextBytesMax = 64 * 1024;
 
@@ -108,7 +108,7 @@ function decodeChunk(ownedBytes: Uint8Array, number: number): Result<Uint8Array,
   return ok(content);
 }
 
-/** Writes a snapshot to a temporary file, which gets its final name when it is durable. */
+/** Writes a snapshot to a temporary file, and renames the file once it is durable. */
 export class SnapshotWriter {
   readonly header: SnapshotHeader;
   readonly #disk: Disk;
@@ -146,7 +146,7 @@ export class SnapshotWriter {
     return this.#chunksWritten * chunkBytes + this.#pendingBytes;
   }
 
-  /** The caller must wait for each call of `append` before the next call. */
+  /** The caller must wait until each call of `append` has finished before it makes the next call. */
   async append(borrowedContent: Uint8Array): Promise<void> {
     assert(this.#state === 'writing', 'no content may be appended to a finished snapshot', { state: this.#state });
     for (let at = 0; at < borrowedContent.length;) {
@@ -207,8 +207,8 @@ interface SnapshotWriterOptions {
   readonly header: SnapshotHeader;
 }
 
-// Keeps the newest snapshot and the one before it, because the leader may still be sending the older one to a slow
-// follower. The newest snapshot is verified completely when the store opens.
+// Keeps the two newest snapshots, because the leader may still be sending the older one to a slow follower. The newest
+// snapshot is verified completely when the store opens.
 
 export interface SnapshotDescription extends SnapshotHeader {
   readonly pointer: SnapshotPointer;
@@ -242,7 +242,7 @@ export class RaftSnapshots {
     this.#newest = newest;
   }
 
-  /** Verifies the snapshot that `pointer` names, and deletes all other files in the snapshot folder. */
+  /** Verifies the snapshot that `pointer` refers to, and deletes all other files in the snapshot folder. */
   static async open(
     disk: Disk,
     folder: string,
@@ -327,8 +327,8 @@ export class RaftSnapshots {
   async remove({ pointer }: SnapshotDescription): Promise<void> {
     const name = snapshotFileName(pointer);
     const held = [this.#newest, this.#previous].filter((kept) => kept !== undefined);
-    // If the store has received the same snapshot twice, both snapshots have the same file. The store must then keep
-    // this file.
+    // If the store has received the same snapshot twice, both copies have the same file name. In that case, the store
+    // must keep the file.
     if (held.some((kept) => snapshotFileName(kept.pointer) === name)) return;
     await this.#disk.removeFile(`${this.#folder}/${name}`);
   }

@@ -1,7 +1,7 @@
 /**
  * The durable state of a voter: term, vote, log and snapshot. Each change is one batch in the key-value store and in
- * the redo log, and the batch is durable in both places when `persist` resolves. After a failed write or damaged data,
- * the store accepts no calls until it is opened again.
+ * the redo log. The batch is durable in both places when `persist` resolves. If a write fails or data is damaged, the
+ * store accepts no calls until it is opened again.
  */
 import { assert } from '../../base/assert.ts';
 import { logIndex, nextIndex, previousIndex, type LogIndex } from '../../base/positions.ts';
@@ -35,8 +35,8 @@ export interface RaftStoreContent {
   readonly termRuns: readonly TermRun[];
   readonly recentEntries: readonly RaftEntryRecord[];
   /**
-   * `agree` if the key-value store and the redo log contained the same last batch. With any other value, the last batch
-   * was missing in the key-value store or in the redo log, and the Raft store has restored this batch.
+   * The value is `agree` if the key-value store and the redo log contained the same last batch. Otherwise, one of them
+   * lacked the last batch, and the Raft store has restored this batch.
    */
   readonly recovery: RecoveryVerdict['type'];
 }
@@ -57,10 +57,7 @@ export class RaftStore {
   readonly #recovery: RecoveryVerdict['type'];
   #log: RaftLogIndex;
   #recentEntries: readonly RaftEntryRecord[];
-  /**
-   * Reads return only entries below this index. The other entries are not durable yet, or a running write is replacing
-   * them.
-   */
+  /** Only the entries below this index can be read. The other entries are not durable yet, or are being replaced. */
   #stableBelow: LogIndex;
 
   private constructor(files: OpenedFiles) {
@@ -101,8 +98,8 @@ export class RaftStore {
   }
 
   /**
-   * Returns entries from the index `from` on, up to about `bytesMax` bytes, but at least one entry. Returns an empty
-   * list if the log does not contain the entry at `from`.
+   * Returns entries, starting at the index `from`. The result is limited to about `bytesMax` bytes, but contains at
+   * least one entry. Returns an empty list if the log does not contain the entry at `from`.
    */
   async entries(wanted: { from: LogIndex; to: LogIndex; bytesMax: number }): Promise<readonly RaftEntryRecord[]> {
     assert(wanted.from <= wanted.to, 'a read must request at least one entry', { from: wanted.from, to: wanted.to });
@@ -146,8 +143,8 @@ export class RaftStore {
   }
 
   /**
-   * Makes the written snapshot the newest snapshot. If another voter has already sent a snapshot that is at least as
-   * new, the method deletes the written snapshot and returns false.
+   * Installs the written snapshot as the newest one. Another voter may already have sent a snapshot that is at least as
+   * new. In that case, the method deletes the written snapshot and returns false.
    */
   async finishSnapshot(writer: SnapshotWriter): Promise<boolean> {
     const written = await this.#writer.orFail(() => this.#snapshots.finishLocal(writer));
@@ -171,7 +168,7 @@ export class RaftStore {
     return this.#writer.orFail(() => this.#snapshots.receive(chunk));
   }
 
-  /** Makes the received snapshot the newest snapshot and deletes the whole log, in one batch. */
+  /** Installs the received snapshot as the newest one and deletes the whole log, in one batch. */
   async installSnapshot(index: LogIndex, hardState: RaftHardState | undefined): Promise<void> {
     const replaced = await this.#writer.runInOrder(async () => {
       const { start, last } = this.#log;
@@ -195,7 +192,7 @@ export class RaftStore {
     return this.#writer.orFail(() => this.#snapshots.read(wanted));
   }
 
-  /** Closes the store. All later calls of its methods reject. */
+  /** Closes the store. The store rejects all later calls. */
   async close(): Promise<void> {
     await this.#writer.close();
     await this.#snapshots.close();
@@ -241,8 +238,8 @@ export class RaftStore {
   }
 
   /**
-   * The caller must call this method before a write that replaces the entries from `from` on. After this call, no read
-   * returns these entries, not even a read that is already running.
+   * Hides the entries at or above the index `from` from all reads, including reads that are already running. Call this
+   * method before a write replaces these entries.
    */
   #expectReplacementFrom(from: LogIndex): void {
     this.#stableBelow = from;

@@ -1,9 +1,9 @@
 /**
- * Batches with assigned offsets and leader epochs, and the checks of such batches when they are read from a file.
+ * Defines stored batches, which have assigned offsets and a leader epoch. Checks them when they are read from a file.
  *
  * The checksum of a batch does not cover the header fields that the leader writes. The header fields are valid if a
- * separate header checksum matches them (`header-checksums.ts`), or if the batch follows the previous batch without a
- * gap and has the epoch that the epoch history of the log contains for its offset.
+ * separate header checksum matches them (`header-checksums.ts`). They are also valid if the batch follows the previous
+ * batch without a gap, and its epoch matches the epoch history of the log.
  */
 import { assert } from '../../base/assert.ts';
 import {
@@ -19,8 +19,8 @@ import { frameBatch, type FrameProblem } from '../../record/frame.ts';
 import { BatchHeader } from '../../record/header.ts';
 
 /**
- * Maximum size of a batch on the disk. Every valid batch is smaller. The length field of a batch can be damaged, and
- * this limit keeps a restart from reading too many bytes.
+ * Maximum size of a batch on the disk. Every valid batch is smaller. If the length field of a batch is damaged, this
+ * limit prevents a restart from reading too many bytes.
  */
 export const storedBatchBytesMax = 64 * 1024 * 1024;
 
@@ -40,7 +40,7 @@ export type BatchFlaw =
   | { readonly type: 'bad-offsets' }
   | { readonly type: 'offset-goes-back'; readonly baseOffset: number }
   | { readonly type: 'epoch-goes-back'; readonly leaderEpoch: number }
-  /** The base offset or the leader epoch in the header differs from the written value. */
+  /** The base offset or the leader epoch in the header differs from the value that was originally written. */
   | { readonly type: 'wrong-header-checksum' }
   /** The batch follows an offset gap or starts a new epoch, but has no header checksum. */
   | { readonly type: 'no-header-checksum' };
@@ -76,8 +76,8 @@ export function storedBatch(ownedBytes: Uint8Array): StoredBatch {
 }
 
 /**
- * Checks that the batch starts after the end of the previous batch, and does not have a lower epoch. The function does
- * not verify the batch checksum and the header checksum, so the caller must verify them.
+ * Checks that the batch starts after the end of the previous batch, and does not have a lower epoch. The function
+ * verifies no checksums. The caller must verify the batch checksum and the header checksum.
  */
 export function checkStoredBatch(
   borrowedBytes: Uint8Array,

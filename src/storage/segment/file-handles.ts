@@ -1,9 +1,9 @@
 /**
  * A pool of open files, shared by all logs of one disk.
  *
- * The pool syncs a file before it closes the file. Without this sync, the broker might never learn of a write error,
- * because the kernel may report the error only to the closed file descriptor. If this sync fails, the pool rejects the
- * next write or sync of the file. Reads of the file still work, because the part that was durable before is intact.
+ * The pool syncs a file before it closes the file. The kernel may report a write error only to the file descriptor that
+ * was used for the write. Without the sync, the broker could miss this error. If this sync fails, the pool rejects the
+ * next write or sync of the file. The file can still be read, because the part that was already durable is intact.
  */
 import { assert, FaultError } from '../../base/assert.ts';
 import type { Disk, DiskFile } from '../../ports/disk.ts';
@@ -12,8 +12,8 @@ import { Semaphore } from '../../base/semaphore.ts';
 export type PooledFile = Pick<DiskFile, 'read' | 'write' | 'writeDurably' | 'sync' | 'truncate' | 'sizeBytes'>;
 
 /**
- * The last sync of the file has failed. The bytes that were written before this sync may be lost, although reads still
- * return them from memory.
+ * The last sync of the file has failed. The bytes that were written before this sync may be lost, even if a read still
+ * returns them from memory.
  */
 export class LostSyncError extends FaultError {
   constructor(facts: { readonly path: string }, cause: unknown) {
@@ -32,7 +32,7 @@ export class FileHandles {
   readonly #disk: Disk;
   readonly #slots: Semaphore;
   readonly #openMax: number;
-  /** The map contains the least recently used file first. */
+  /** The least recently used file is the first entry of the map. */
   readonly #handles = new Map<string, Handle>();
   readonly #lostSyncs = new Map<string, LostSyncError>();
   #closing: Promise<unknown> = Promise.resolve();
@@ -45,8 +45,8 @@ export class FileHandles {
   }
 
   /**
-   * Opens the file if necessary, and calls `act` with it. `act` must not call `use` itself: if every running operation
-   * waited for a second file, no operation could ever continue.
+   * Opens the file if necessary, and calls `act` with it. `act` must not call `use` itself. That could cause a
+   * deadlock, in which every running operation waits for a second file.
    */
   async use<Value>(
     path: string,
@@ -84,8 +84,8 @@ export class FileHandles {
   }
 
   /**
-   * Returns the file if it is open. The method also increases the number of users of the file, because the pool can
-   * close a file without users at any time.
+   * Returns the file if it is open. The method also increments the user count of the file, because the pool can close
+   * an unused file at any time.
    */
   #takeOpen(path: string): Handle | undefined {
     const handle = this.#handles.get(path);
@@ -98,8 +98,8 @@ export class FileHandles {
   }
 
   async #open(path: string, mode: 'existing' | 'create-or-existing'): Promise<Handle> {
-    // The callers that need room for a new file wait for each other. Without this order, two callers could each close a
-    // file, although one closed file would be enough.
+    // Callers make room for a new file one at a time. Otherwise, two callers could each close a file, although one
+    // closed file would be enough.
     const room = this.#closing.then(() => this.#makeRoom());
     this.#closing = room;
     await room;
@@ -169,8 +169,8 @@ class TrackedFile implements PooledFile {
   }
 
   /**
-   * Writes and syncs the parts in one call. If the file has other unsynced changes, for example from a repair of the
-   * active segment, the method uses a separate `write` and `sync`.
+   * Writes and syncs the parts in one call. The file can have other unsynced changes, for example from a repair of the
+   * active segment. In that case, the method calls `write` and `sync` separately.
    */
   async writeDurably(position: number, ownedParts: readonly Uint8Array[]): Promise<void> {
     if (this.isDirty) {

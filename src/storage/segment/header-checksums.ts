@@ -52,7 +52,7 @@ export function prefixChecksum(borrowedBytes: Uint8Array, at = 0): number {
   return crc32c(borrowedBytes.subarray(at, at + assignedPrefixBytes));
 }
 
-/** All entries share this writer, because a new writer for each batch would take longer than the encoding. */
+/** All entries share this writer, because creating a new writer for each batch would take longer than the encoding. */
 const entryWriter = new ByteWriter(headerChecksumBytes);
 
 export function encodeHeaderChecksumEntry({ headerChecksum, durable }: HeaderChecksumEntry): Uint8Array {
@@ -75,8 +75,8 @@ export function encodeHeaderChecksumEntry({ headerChecksum, durable }: HeaderChe
 }
 
 /**
- * Returns undefined if the entry is damaged. An entry that consists of zeros also counts as damaged, because its
- * checksum would not be zero.
+ * Returns undefined if the entry is damaged. An entry of only zeros also counts as damaged, because its checksum does
+ * not match.
  */
 export function decodeHeaderChecksumEntry(borrowedBytes: Uint8Array, at: number): HeaderChecksumEntry | undefined {
   if (borrowedBytes.length - at < headerChecksumBytes) return undefined;

@@ -1,8 +1,8 @@
 /**
  * Reads and writes the index files of segments, and caches the most recently used indexes.
  *
- * If an index file is lost, the log can rebuild it. The log therefore does not sync index files, and does not open them
- * with the pool of open files.
+ * If an index file is lost, the log can rebuild it. The log therefore does not sync index files, and does not use the
+ * pool of open files for them.
  */
 import { assert } from '../../base/assert.ts';
 import type { Offset } from '../../base/positions.ts';
@@ -24,8 +24,8 @@ export async function saveIndex(folder: LogFolder, active: ActiveSegment, upTo: 
 }
 
 /**
- * Writes the index files of a segment. If the files must first have a temporary name, `ending` is the extension that is
- * added to the final name.
+ * Writes the index files of a segment. For temporary files, `ending` is an extension that is added to the final file
+ * names.
  */
 export async function writeIndex(
   folder: LogFolder,
@@ -57,12 +57,12 @@ export async function readIndex(
 /** A cache for indexes of sealed segments, shared by all logs of a disk. */
 export class IndexCache {
   readonly #bytesMax: number;
-  /** The map contains the least recently used index first. */
+  /** The least recently used index is the first entry of the map. */
   readonly #indexes = new Map<string, SparseIndex>();
   #bytes = 0;
   /**
-   * Number of indexes that were removed from the cache. If this number changes while an index file is being read, the
-   * segment may have changed, and the cache does not store the index.
+   * Number of indexes that were removed from the cache. If this number changes during the read of an index file, the
+   * segment may have changed. In that case, the cache does not store the index.
    */
   #changes = 0;
 
@@ -76,7 +76,7 @@ export class IndexCache {
 
   /**
    * Returns the index of a segment from the cache or from its files. If the index is missing or damaged, the method
-   * returns undefined, and the caller rebuilds the index and adds it with `put`.
+   * returns undefined. The caller then rebuilds the index and adds it with `put`.
    */
   async find(folder: LogFolder, base: Offset, covers: number): Promise<SparseIndex | undefined> {
     const path = folder.pathOf(base, 'index');
@@ -89,8 +89,8 @@ export class IndexCache {
     const begunAt = this.#changes;
     const found = await readIndex(folder, base);
     if (found === undefined || found.cover.bytes < covers) return undefined;
-    // If an index was removed from the cache during the read, the segment may have been truncated, and `found.index`
-    // may contain positions that no longer exist.
+    // If an index was removed from the cache during the read, the segment may have been truncated. In that case,
+    // `found.index` may contain positions that no longer exist.
     if (begunAt === this.#changes) this.put(folder, base, found.index);
     return found.index;
   }

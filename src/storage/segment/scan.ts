@@ -1,9 +1,9 @@
 /**
- * Scans a segment and divides its bytes into intact batches, damage, and an incomplete write at the end.
+ * Scans a segment and classifies its bytes as intact batches, as damage, or as an incomplete write at the end.
  *
  * The scan keeps damaged data in the file, but skips it (S2, S3). The header checksums show where the next batch after
- * the damage begins. The damaged bytes cannot show where the next batch begins, because a record can contain bytes that
- * look like a batch.
+ * the damage begins. The scan cannot search the damaged bytes for the next batch, because a record can contain bytes
+ * that look like a batch.
  */
 import { assert } from '../../base/assert.ts';
 import { offset, type LeaderEpoch, type Offset } from '../../base/positions.ts';
@@ -37,8 +37,8 @@ export class FileWindow {
   }
 
   /**
-   * Returns the buffer, and the index in the buffer that belongs to `position`. The buffer is valid until the next call
-   * of `show`.
+   * Returns the buffer, and the index in the buffer that corresponds to `position`. The buffer is valid until the next
+   * call of `show`.
    */
   borrowed(position: number): { readonly bytes: Uint8Array; readonly at: number } {
     assert(position >= this.#start, 'a file must be read from its start to its end', () => ({
@@ -48,7 +48,7 @@ export class FileWindow {
     return { bytes: this.#bytes, at: Math.min(position - this.#start, this.#bytes.length) };
   }
 
-  /** Reads at least `length` bytes from `position` on, or fewer if the file ends earlier. */
+  /** Reads at least `length` bytes starting at `position`. Reads fewer bytes if the file ends earlier. */
   async show(position: number, length: number): Promise<void> {
     const end = Math.min(position + Math.max(length, windowBytes), this.#sizeBytes);
     this.#start = position;
@@ -74,7 +74,7 @@ export class SegmentBuilder {
 
   /**
    * If the scan does not start at the beginning of the segment, `keptHeaderChecksums` contains the header checksums of
-   * the batches before the start of the scan.
+   * the earlier batches.
    */
   constructor(active: ActiveSegment, startPosition = 0, keptHeaderChecksums: Uint8Array = new Uint8Array(0)) {
     assert(
@@ -144,11 +144,14 @@ export interface ScanOptions {
   readonly durable: SegmentPoint;
   readonly headerChecksums: HeaderChecksumTable;
   /**
-   * Returns the epoch of an offset according to the checkpoint. The scan compares this epoch with the header of a batch
-   * that has no header checksum.
+   * Returns the epoch of an offset according to the checkpoint. If a batch has no header checksum, the scan compares
+   * the epoch of the batch with the returned epoch.
    */
   readonly knownEpochAt: (offset: Offset) => LeaderEpoch | undefined;
-  /** True if no checkpoint exists. The scan then cannot know the epoch of the first batch, and accepts any epoch. */
+  /**
+   * True if no checkpoint exists. In that case, the scan cannot know the epoch of the first batch, and accepts any
+   * epoch.
+   */
   readonly trustsFirstEpoch: boolean;
   readonly onBatch: (batch: ScannedBatch) => void;
   readonly onDamage: (range: DamagedRange) => void;
@@ -209,8 +212,8 @@ class SegmentScan {
         continue;
       }
       const { problem } = checked;
-      // The buffer may end in the middle of a batch header. If only a few zeros are left in the buffer, they can be the
-      // first bytes of a valid header, because a small offset begins with zeros.
+      // The buffer may end in the middle of a batch header. A small offset begins with zeros, so a few zeros at the end
+      // of the buffer can be the start of a valid header.
       const isCut = problem.type === 'incomplete' || (problem.type === 'zeros' && bytes.length - at < batchHeaderBytes);
       const needed = problem.type === 'incomplete' ? problem.bytesNeeded : batchHeaderBytes;
       if (!isCut || !this.#window.hasMoreThan(this.#position, bytes.length - at)) return problem;

@@ -1,6 +1,6 @@
 /**
- * The names of the files of a segment, and the information about a segment that the log keeps in memory. As in Kafka,
- * each file name contains the log end offset at the creation of the segment, so that the files sort by offset.
+ * The file names of a segment, and the segment metadata that the log keeps in memory. As in Kafka, the files are named
+ * after the log end offset at the time when the segment was created. They therefore sort by offset.
  */
 import { assert } from '../../base/assert.ts';
 import { parseOffset, type Offset } from '../../base/positions.ts';
@@ -61,8 +61,8 @@ export interface SegmentFacts {
   /** The offset in the file names of the segment. The first batch has this base offset or a higher one. */
   readonly base: Offset;
   /**
-   * The offset after the last record of the segment. The next segment begins at this offset, or at a higher one if
-   * records between the segments were removed.
+   * The offset after the last record of the segment. The next segment normally begins at this offset. If records
+   * between the two segments were removed, it begins at a higher offset.
    */
   readonly next: Offset;
   readonly sizeBytes: number;

@@ -12,8 +12,8 @@
  *   | 4       | 4       | bytes 4 | offset 8| timestamp 8  | 4          | bytes 4 |
  *   +---------+---------+---------+---------+--------------+------------+---------+-----------------------------
  *
- * The key of an entry is the offset of a batch in `.index` files, and the largest timestamp before this batch in
- * `.timeindex` files.
+ * In `.index` files, the key of an entry is the offset of a batch. In `.timeindex` files, the key is the largest
+ * timestamp before this batch.
  *
  * The index describes only the first `covered` bytes of the segment. `next offset` is the offset after this part, and
  * `max timestamp` is the largest timestamp in this part. `every` is the minimum distance in bytes between the positions
@@ -45,7 +45,7 @@ const headBytes = 36;
 const entryBytes = 12;
 /**
  * The timestamp -1 means that a batch has no timestamp, but the file format has no negative numbers. The file therefore
- * contains each timestamp plus one.
+ * stores `timestamp + 1`.
  */
 const timestampShift = 1;
 
@@ -101,7 +101,7 @@ export class SparseIndex {
   }
 
   /**
-   * Removes the entries after the first `bytes` bytes of the segment. The largest timestamp does not change, so it may
+   * Keeps only the entries for the first `bytes` bytes of the segment. The largest timestamp does not change, so it may
    * be the timestamp of a removed batch.
    */
   truncateTo(bytes: number): void {
@@ -205,8 +205,8 @@ function decodeFile(
   const count = reader.uint32();
   const everyBytes = reader.uint32();
   if (magic !== magics[kind] || borrowedBytes.length < headBytes + count * entryBytes || !next.ok) return undefined;
-  // The checksum does not cover bytes after the last entry. The file can contain such bytes if the previous index in
-  // this file was longer.
+  // The checksum does not cover bytes after the last entry. Such bytes can be left over from an earlier, longer index
+  // in the same file.
   if (checksum !== checksumAfter(borrowedBytes, 0, headBytes + count * entryBytes)) return undefined;
   return { reader, count, everyBytes, cover: { bytes, next: next.value, maxTimestampMs } };
 }
