@@ -16,8 +16,8 @@ export const silentLog: EventLog = {
 const warningIntervalMs = 60_000;
 
 /**
- * Prints warnings and errors on stderr, for programs without an event log. The function also prints messages of the
- * level `info`, because the client uses this level only to report that an outage has ended.
+ * Prints messages of the levels `info`, `warn` and `error` on stderr, for programs without an event log. The client
+ * uses `info` only to report the end of an outage.
  */
 export function warningLog(): EventLog {
   const printedAtMs = new Map<string, number>();

@@ -7,7 +7,9 @@ import { assert } from '../base/assert.ts';
 import { DurationHistogram } from '../base/metrics.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
-/** Maximum time by which a timer of Node.js fires too early, because Node.js counts whole milliseconds. */
+/**
+ * Node.js counts whole milliseconds, so a timer can fire too early. This constant says how much too early it can fire.
+ */
 const earlyMsMax = 1;
 /** The clock adds `earlyMsMax` to delays of at least this length, so that their timers never fire too early. */
 const longDelayMs = 20;
@@ -17,8 +19,7 @@ const nodeDelayMsMax = 2 ** 31 - 1;
 
 export class NodeClock implements Clock {
   /**
-   * Delay between the due time of each timer and the start of its callback. A long delay means that other code has
-   * blocked the event loop.
+   * Measures how late the callback of each timer starts. A long delay means that other code has blocked the event loop.
    */
   readonly timerDelays = new DurationHistogram();
   readonly #keepsRunning: boolean;

@@ -31,7 +31,7 @@ export class LogThresholds implements EventThresholds {
 
 export interface PinoEventLogOptions {
   readonly thresholds: LogThresholds;
-  /** Gets the lines of JSON, for example to format them for a terminal. */
+  /** Receives the lines of JSON. A destination can, for example, format them for a terminal. */
   readonly destination: DestinationStream;
 }
 
@@ -69,8 +69,7 @@ class PinoEventLog implements EventLog {
 }
 
 /**
- * Names of the fields that pino adds to each line. If a field of an event has one of these names, the event log renames
- * the field.
+ * Names of the fields that pino adds to each line. If a field of an event has the same name, the event log renames it.
  */
 const ownFields = new Set(['level', 'time', 'msg']);
 

@@ -1,6 +1,6 @@
 /**
- * A TCP listener for protocols whose messages begin with their length in four bytes, such as the Kafka protocol. The
- * listener stops reading from a connection while too many received bytes wait for the handler.
+ * A TCP listener for protocols whose messages begin with a 4-byte length, such as the Kafka protocol. The listener
+ * stops reading from a connection while too many bytes are waiting for the handler.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { assert, FaultError } from '../base/assert.ts';
@@ -47,8 +47,8 @@ const keepaliveMs = 30_000;
  */
 const frameBytesMax = 100 * 1024 * 1024;
 /**
- * Memory that a connection needs in addition to its largest frame. Node.js reads up to 64 KiB at once, so the bytes of
- * a large frame arrive together with parts of other frames.
+ * Memory that a connection needs in addition to its largest frame. Node.js reads up to 64 KiB at once, so one read can
+ * also contain parts of other frames.
  */
 export const otherFramesBytes = 128 * 1024;
 /** Maximum total size of the unused memory blocks that the listener keeps for the next frames. */
@@ -69,7 +69,7 @@ export class FrameListener implements Listener {
   #endpoint = '';
   readonly #parts: ListenerParts;
   readonly #server: Server;
-  /** Listens on the address `::1` of `localhost`, because some clients use IPv6 for `localhost`. */
+  /** If the host is `localhost`, this server listens on `::1`, because some clients resolve `localhost` to IPv6. */
   readonly #ipv6Server: Server;
   readonly #tls: TlsAcceptor | undefined;
   /** All open connections with their streams. During the TLS handshake, a connection has no stream yet. */
@@ -310,8 +310,8 @@ class FrameStream implements AcceptedStream, Closable {
     // After this call, the socket sends the remaining frames and then closes this half of the connection.
     this.#socket.end(() => this.#destroyAfter(closeGraceMs));
     this.#destroyAfter(this.#parts.options.listenerLimits.closeFlushMsMax);
-    // If the listener did not read the remaining bytes, the system would reset the connection, and the client could
-    // lose responses.
+    // The listener must read the remaining bytes. Otherwise, the system would reset the connection, and the client
+    // could lose responses.
     this.#socket.resume();
   }
 
@@ -380,8 +380,8 @@ class FrameStream implements AcceptedStream, Closable {
   }
 
   /**
-   * The socket reports its end only after all its bytes were read, so the handler has already received all complete
-   * frames.
+   * The handler has already received all complete frames, because the socket emits `end` only after all bytes were
+   * read.
    */
   #onPeerEnd(): void {
     if (this.#isOver || this.#hasEnded) return;
@@ -439,8 +439,8 @@ function wrongPortText(lengthBytes: number): string | undefined {
 const noBytes: Buffer = Buffer.alloc(0);
 const frameMemoryMin = 64 * 1024;
 /**
- * Maximum size of the buffer for an incomplete frame, as a multiple of the received part of the frame. Without this
- * limit, a client could send only the length of a large frame, and the buffer would have this length.
+ * Maximum ratio between the buffer size of an incomplete frame and the bytes that have arrived. Without this limit, a
+ * client could send only the length of a large frame, and the listener would allocate memory for the whole frame.
  */
 const frameMemoryFactor = 4;
 
@@ -463,9 +463,7 @@ export class FrameReader {
     return this.#frameBytes;
   }
 
-  /**
-   * Adds received bytes. Before this call, the caller must read all complete frames of the previous chunk with `next`.
-   */
+  /** Adds received bytes. The caller must already have read all complete frames of the previous chunk with `next`. */
   add(ownedChunk: Buffer): void {
     assert(this.#at === this.#chunk.length, 'a connection must deliver all complete frames before it reads more bytes');
     this.#chunk = ownedChunk;

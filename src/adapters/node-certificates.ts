@@ -1,7 +1,7 @@
 /**
- * The certificates of a node: `ca.crt` with the CAs of the cluster, `node.pem` with the private key and the
- * certificate, and optionally `revoked` with one name such as `admin/alice` on each line. The node reads changed files
- * within a few seconds, without a restart.
+ * The certificate files of a node. `ca.crt` contains the CAs of the cluster. `node.pem` contains the private key and
+ * the certificate. The optional file `revoked` contains one name per line, such as `admin/alice`. The node reads
+ * changed files within a few seconds, without a restart.
  */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -34,7 +34,7 @@ export class NodeCertificates {
   #certificate: X509Certificate;
   #rejected: CertificateFiles | undefined;
   #warnedAtWallMs = 0;
-  /** Wrong names in the file `revoked` for which the node has already logged a warning. */
+  /** Invalid names from the file `revoked`. The node has already logged a warning about them. */
   #wrongNames = '';
   #timer: NodeJS.Timeout | undefined;
 
@@ -135,8 +135,8 @@ export class NodeCertificates {
   }
 
   /**
-   * Logs a warning about wrong names in the file `revoked`, because the certificates that the operator wanted to revoke
-   * are still valid.
+   * Logs a warning about invalid names in the file `revoked`. An invalid name revokes nothing, so the node still
+   * accepts the certificate that the operator wanted to revoke.
    */
   #warnAboutNames(eventLog: EventLog): void {
     const wrong = [...this.#revoked].filter((name) => name !== '' && !revocationNamePattern.test(name)).join(', ');

@@ -1,5 +1,5 @@
 /**
- * Hash functions for passwords. PBKDF2 runs in the threads that Node.js also uses for disk operations. Callers must
+ * Hash functions for passwords. PBKDF2 runs in the thread pool that Node.js also uses for disk operations. Callers must
  * therefore limit the number of calls that run at the same time.
  */
 import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto';

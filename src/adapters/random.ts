@@ -20,7 +20,7 @@ export class NodeRandom implements Random {
       }),
     );
     if (bound <= nodeBoundMax) return randomInt(bound);
-    // If 2^53 is not a multiple of `bound`, the highest values would make small results more likely, so the loop skips
+    // If 2^53 is not a multiple of `bound`, the highest values would make small results more likely. The loop skips
     // these values.
     const fairBelow = twoTo53 - (twoTo53 % bound);
     for (;;) {

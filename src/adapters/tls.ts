@@ -1,6 +1,6 @@
 /**
- * TLS of listeners: the handshakes, the identities of the clients, and certificates that change while the listener is
- * open. The listener accepts and limits the TCP connections itself.
+ * TLS for listeners. This code performs the handshakes, identifies the clients, and applies changed certificates while
+ * the listener is open. The listener accepts and limits the TCP connections itself.
  */
 import { constants, type X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -25,14 +25,17 @@ interface TlsAcceptorOptions {
   readonly isForNodes: boolean;
   readonly handshakeMsMax: number;
   /**
-   * Maximum number of unfinished handshakes. Above this number, the acceptor closes the oldest of these connections, so
-   * that other clients can still connect.
+   * Maximum number of unfinished handshakes. Above this number, the acceptor closes the connection with the oldest
+   * handshake, so that other clients can still connect.
    */
   readonly handshakesMax: number;
   readonly eventLog: EventLog;
   /** `connection` is the TCP connection below the TLS socket. */
   readonly onSecure: (socket: TLSSocket, identity: Identity, connection: Socket) => void;
-  /** Gets the connections of clients without TLS. If this function is missing, the acceptor closes them. */
+  /**
+   * Receives the connections of clients without TLS. If this function is undefined, the acceptor closes these
+   * connections.
+   */
   readonly onPlaintext?: ((connection: Socket) => void) | undefined;
 }
 
@@ -64,7 +67,10 @@ export class TlsAcceptor {
   readonly #clients = new Map<string, SecureClient>();
   /** Addresses of the clients without TLS, in the form `address:port`. */
   readonly #plaintext = new Set<string>();
-  /** Functions that begin the waiting handshakes. The keys are the IP addresses of the clients. */
+  /**
+   * Handshakes that have not begun yet. Each function begins one handshake. The keys are the IP addresses of the
+   * clients.
+   */
   readonly #waiting = new FairQueue<string, () => void>();
   #isBeginning = false;
   /** Connections whose handshake waits for the second TLS message of the client. */
@@ -95,7 +101,7 @@ export class TlsAcceptor {
     this.#useChangedCertificates();
     const peer = peerOf(socket);
     // If the listener has several addresses, two connections can come from the same address and port. The acceptor
-    // closes the second connection, because its client would get the identity of the first client.
+    // closes the second connection. Otherwise, the second client would get the identity of the first client.
     const isKnown = [this.#handshakes, this.#clients, this.#plaintext].some((peers) => peers.has(peer ?? ''));
     if (peer === undefined || isKnown) return void socket.destroy();
     this.#handshakes.set(peer, socket);
@@ -148,8 +154,9 @@ export class TlsAcceptor {
   }
 
   /**
-   * A handshake needs milliseconds of processor time. The acceptor begins only one handshake in each turn of the event loop, so
-   * that the node can send its heartbeats during a flood of handshakes. Clients from different addresses take turns.
+   * A handshake needs milliseconds of processor time. The acceptor begins only one handshake in each iteration of the
+   * event loop. The node can therefore send its heartbeats even during a flood of handshakes. Clients from different
+   * addresses take turns.
    */
   #beginLater(address: string, begin: () => void): void {
     this.#waiting.add(address, begin);
@@ -166,8 +173,9 @@ export class TlsAcceptor {
   }
 
   /**
-   * Begins a handshake, and closes the oldest connection if more than `begunMax` handshakes wait for the second message
-   * of their clients. Otherwise, very many clients could send this message at the same time, and block the event loop.
+   * Begins a handshake. If more than `begunMax` handshakes are waiting for the client's second message, the method
+   * closes the oldest connection. Without this limit, very many clients could send this message at the same time, and
+   * block the event loop.
    */
   #begin(socket: Socket): void {
     this.#begun.add(socket);
@@ -194,8 +202,8 @@ export class TlsAcceptor {
   }
 
   /**
-   * If a CA was removed, closes all connections, so that each client must connect again with a certificate of a
-   * remaining CA.
+   * If a CA was removed, this method closes all connections. Each client must reconnect with a certificate from one of
+   * the remaining CAs.
    */
   #useChangedCertificates(): void {
     const { tls } = this.#options;
@@ -293,10 +301,16 @@ export function hasLostCa(before: Uint8Array = noFile, after: Uint8Array = noFil
 
 const noFile = new Uint8Array(0);
 
-/** Node.js writes names with special characters in quotes, so a DNS name with a comma cannot look like another name. */
+/**
+ * Node.js puts a name in quotes if it contains special characters. So a DNS name with a comma cannot be mistaken for
+ * two names.
+ */
 const alternativeName = /([\w ]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
 
-/** Returns the node or user to which the certificate belongs, or undefined if the certificate names none or several. */
+/**
+ * Returns the node or user to which the certificate belongs, or undefined if the certificate does not contain exactly
+ * one identity.
+ */
 export function identityOfCertificate({ subjectAltName = '' }: X509Certificate): Identity | undefined {
   const identities: (Identity | undefined)[] = [];
   alternativeName.lastIndex = 0;

@@ -1,5 +1,5 @@
 /**
- * Verifies JSON Web Tokens (RFC 7519) of one issuer. The node reads the public keys of the issuer (RFC 7517) every minute
+ * Verifies JSON Web Tokens (RFC 7519) of one issuer. Every minute, the node reads the issuer's public keys (RFC 7517)
  * from a file or a URL. A login never causes a request to the issuer, so an attacker cannot overload the issuer.
  */
 import { constants, createPublicKey, verify, type JsonWebKey, type KeyObject } from 'node:crypto';
@@ -27,8 +27,8 @@ interface Algorithm {
 }
 
 /**
- * Algorithms with which the issuer may sign tokens. All of them use a private key. Algorithms with a shared secret are
- * not allowed, because an attacker could use a public key of the issuer as the secret.
+ * The allowed signature algorithms. All of them use a private key. Algorithms with a shared secret are not allowed,
+ * because an attacker could use a public key of the issuer as the secret.
  */
 const algorithms = new Map<unknown, Algorithm>([
   ['RS256', { keyType: 'rsa', hash: 'sha256' }],
@@ -49,8 +49,8 @@ const rsaBitsMin = 2048;
 const refreshMs = 60_000;
 const retryMs = 5_000;
 /**
- * Maximum duration of a request for the public keys of the issuer. The start of a node waits until the first request
- * has ended.
+ * Maximum duration of a request for the public keys of the issuer. At startup, a node waits until the first request has
+ * ended.
  */
 const requestMsMax = 3_000;
 const keyFileBytesMax = 1024 * 1024;
@@ -60,8 +60,7 @@ interface IssuerKey {
   readonly keyType: string;
   readonly kid: unknown;
   /**
-   * Name of the only algorithm for which the key is valid; undefined if the key is valid for every algorithm that uses
-   * this type of key.
+   * The only algorithm that may use this key. If the value is undefined, all algorithms for this key type are allowed.
    */
   readonly alg: unknown;
 }
@@ -69,7 +68,7 @@ interface IssuerKey {
 export class TokenIssuer implements TokenVerifier {
   readonly #options: TokenIssuerOptions;
   readonly #wallMs: () => number;
-  /** The map keys are the encoded public keys. */
+  /** The map is indexed by the encoded public key. */
   #keys: ReadonlyMap<string, IssuerKey> = new Map();
   #isReady = false;
   #timer: NodeJS.Timeout | undefined;
@@ -81,7 +80,7 @@ export class TokenIssuer implements TokenVerifier {
 
   /**
    * Reads the public keys of the issuer now, and then regularly. The promise resolves after the first attempt, so that
-   * a node that has started can verify tokens.
+   * the node can verify tokens as soon as it has started.
    */
   watch(eventLog: EventLog): Promise<void> {
     const warnings = new LimitedWarnings(eventLog, () => performance.now());
@@ -135,7 +134,7 @@ export class TokenIssuer implements TokenVerifier {
         (one.alg === undefined || one.alg === alg),
     );
     const [candidate] = candidates;
-    // The node never tries several keys for one token, because an attacker could use this to overload the node.
+    // The node never tries several keys for one token, because an attacker could overload the node with these attempts.
     if (candidate === undefined || candidates.length > 1)
       return refused('the issuer has no key, or several keys, with the key id and the algorithm of the token');
     const [keyId, { key }] = candidate;

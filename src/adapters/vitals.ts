@@ -1,7 +1,7 @@
 /**
  * Monitors the process and its machine, and configures the garbage collector. V8 counts received buffers as part of its
- * heap. With the default settings, V8 collects garbage twenty times per second in a busy broker, and uses as much CPU
- * time as the broker itself.
+ * heap. With the default settings, V8 collects garbage twenty times per second in a busy broker. This takes as much CPU
+ * time as the work of the broker itself.
  */
 import { statfs } from 'node:fs';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
@@ -25,8 +25,8 @@ export const heapGrowthBytes = (memoryBytesMax: number): number => Math.min(room
  */
 export function setHeapGrowth(roomBytes: number): void {
   const percent = Math.floor((100 * roomBytes) / getHeapStatistics().used_heap_size);
-  // If the heap is larger than `roomBytes`, the function sets the value 0. V8 then uses its default, and lets the heap
-  // grow by more than `roomBytes`.
+  // If the heap is larger than `roomBytes`, the function sets the value 0. The value 0 selects the default of V8, which
+  // lets the heap grow by more than `roomBytes`.
   setFlagsFromString(`--heap-growing-percent=${percent < 100 ? 0 : percent}`);
 }
 
@@ -53,9 +53,8 @@ export class NodeVitals implements Vitals {
     this.#dataFolder = dataFolder;
     this.#heapRoomBytes = heapRoomBytes;
     this.#wallAheadMs = clock.wallMs() - clock.monotonicMs();
-    // The first check also sets the heap growth. The constructor must not set it, because V8 would then reject the
-    // cached code of the modules that the node loads later (`cli/chunk-loader.ts`), and the node would start more
-    // slowly.
+    // The first check also sets the heap growth. Setting it in the constructor would slow down the start: V8 would
+    // reject the cached code of all modules that load later (`cli/chunk-loader.ts`).
     this.#scheduleCheck();
     this.#checkDisk();
   }

@@ -1,6 +1,6 @@
 /**
  * Assertions that stay enabled in production, and the error for failures that the code cannot handle. A failed
- * assertion stops the process, so code must validate the input of clients before it asserts facts about this input.
+ * assertion stops the process, so client input must be validated before any assertion relies on it.
  */
 
 export type Facts = Readonly<Record<string, unknown>>;
@@ -21,7 +21,7 @@ export function assert(condition: boolean, rule: string, facts: Facts | (() => F
   throw new InvariantError(rule, typeof facts === 'function' ? facts() : facts);
 }
 
-/** The compiler rejects this call in a switch that does not handle every member of its union. */
+/** If a switch does not handle every member of its union, the compiler rejects this call. */
 export function assertUnreachable(value: never): never {
   throw new InvariantError('a switch must handle every member of its union', { value });
 }

@@ -1,6 +1,5 @@
 /**
- * Returns the number of items that satisfy `fits`, with a binary search. In the array, the items that satisfy `fits`
- * must come before all other items.
+ * Uses a binary search to count the items that satisfy `fits`. These items must be at the start of the array.
  */
 export function countLeading<Item>(items: readonly Item[], fits: (item: Item) => boolean): number {
   let low = 0;

@@ -1,6 +1,6 @@
 /**
- * The error messages of a node contain names of the API, such as `if_not_exists`. These functions replace the names
- * with the commands and options of `odradek`, or with the names of the client library.
+ * The error messages of a node contain API names, such as `if_not_exists`. These functions replace them with the
+ * commands and options of `odradek`, or with the names used in the client library.
  */
 
 interface CallerNames {
@@ -41,8 +41,8 @@ function replacer(pairs: readonly (readonly [name: string, replacement: string])
 const entries = Object.entries(callerNames);
 
 /**
- * Replaces names of the API with names of commands in messages that a command prints. Some commands print messages of
- * the client library, so the function also replaces names of the library.
+ * Adapts a message for the command line: replaces API names with command names. Some commands print messages of the
+ * client library, so the function also replaces the names used in the library.
  */
 export const withCommandNames = replacer(
   entries.flatMap(([name, { command, library }]) => [
@@ -54,8 +54,8 @@ export const withCommandNames = replacer(
 const replaceForLibrary = replacer(entries.map(([name, { library }]) => [name, library]));
 
 /**
- * Replaces `odradek` in commands with `npx odradek`, because a program that uses the client library has the command
- * `odradek` only in its folder `node_modules`.
+ * Replaces `odradek` in commands with `npx odradek`. In a project that uses the client library, the command `odradek`
+ * is installed only in `node_modules`.
  */
 export function withLibraryNames(text: string): string {
   return replaceProgramName(replaceForLibrary(text), 'npx odradek');

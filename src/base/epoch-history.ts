@@ -42,9 +42,7 @@ export class EpochHistory {
     return this.#starts[countLeading(this.#starts, ({ start }) => start < end) - 1]?.epoch;
   }
 
-  /**
-   * Returns the largest epoch of this log that is not larger than `epoch`, and the end offset of this epoch (KIP-279).
-   */
+  /** Finds the largest epoch in this log that is at most `epoch`. Returns that epoch and its end offset (KIP-279). */
   endOf(epoch: LeaderEpoch, logEndOffset: Offset): EpochEnd | undefined {
     const count = countLeading(this.#starts, (start) => start.epoch <= epoch);
     const found = this.#starts[count - 1];
@@ -61,8 +59,8 @@ export class EpochHistory {
       latest,
     }));
     if (epoch === latest) return;
-    // If the latest epoch and the new epoch start at the same offset, the latest epoch has no records, and the new
-    // epoch replaces it.
+    // If the latest epoch and the new epoch start at the same offset, the latest epoch has no records. The new epoch
+    // replaces it.
     if (this.#starts.at(-1)?.start === start) this.#starts.pop();
     this.#starts.push({ epoch, start });
     this.#assertOrdered(this.#starts.length - 1);
@@ -75,7 +73,7 @@ export class EpochHistory {
     });
   }
 
-  /** Removes the epochs before the offset `start`. The epoch that contains `start` then begins at `start`. */
+  /** Removes the epochs before the offset `start`. Afterwards, the epoch that contains `start` begins at `start`. */
   startAt(start: Offset): void {
     const gone = countLeading(this.#starts, (epochStart) => epochStart.start <= start) - 1;
     if (gone < 0) return;

@@ -1,4 +1,4 @@
-/** Returns the elements for each key, in their original order. Node.js 20 does not have `Map.groupBy`. */
+/** Groups the elements by key, and keeps their order within each group. Node.js 20 does not have `Map.groupBy`. */
 export function groupBy<Element, Key>(
   elements: readonly Element[],
   keyOf: (element: Element) => Key,

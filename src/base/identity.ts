@@ -58,7 +58,8 @@ export function revocationName(identity: Identity): string | undefined {
 }
 
 /**
- * Returns true if the caller is the node `node`, or if the listener has no TLS and therefore verifies no identities.
+ * Returns true if the caller is `node`. Also returns true if the listener has no TLS, because such a listener verifies
+ * no identities.
  */
 export function mayActAs(identity: Identity | undefined, node: NodeId): boolean {
   return identity === undefined || (identity.type === 'node' && identity.nodeId === node);

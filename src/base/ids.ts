@@ -78,7 +78,7 @@ export type GroupId = Branded<string, 'GroupId'>;
 export type MemberId = Branded<string, 'MemberId'>;
 /**
  * The epoch of a group increases with every change of its members, subscriptions or assignment. The epoch of a member
- * is the group epoch of the assignment that the member now uses, or 0 for a new member.
+ * is the group epoch of its current assignment. A new member has the epoch 0.
  */
 export type GroupEpoch = Branded<number, 'GroupEpoch'>;
 
@@ -133,8 +133,8 @@ export const transactionPartitions = 12;
 
 /**
  * Returns the partition of `__transactions` whose leader coordinates the transactions of the producer. Every broker can
- * calculate this partition from the producer id, because the coordinator of a transactional id assigns only producer
- * ids that belong to its own partition.
+ * calculate this partition from the producer id. This works because a coordinator assigns only producer ids that belong
+ * to its own partition.
  */
 export function coordinatorPartitionOf(producer: ProducerId): number {
   return producer % transactionPartitions;

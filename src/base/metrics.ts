@@ -1,5 +1,5 @@
 /**
- * Table of all metrics, and their output in the text format of Prometheus. Each label has only a few possible values,
+ * Defines all metrics, and writes them in the text format of Prometheus. Each label has only a few possible values,
  * because Prometheus stores a separate time series for each combination of values.
  */
 
@@ -236,8 +236,8 @@ export class MetricsPage {
   }
 
   /**
-   * Formats the labels of a metric. The function keeps the text of the previous call, because a component often writes
-   * several metrics with the same labels.
+   * Formats the labels of a metric. The function caches the result of the previous call, because a component often
+   * writes several metrics with the same labels.
    */
   #formatLabels(labels: Readonly<Record<string, string | number>>): string {
     if (labels !== this.#lastLabels) {

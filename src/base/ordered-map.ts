@@ -1,6 +1,6 @@
 /**
- * An immutable map that is sorted by its keys. `edit` returns a draft of the next version, which copies only the chunks
- * that it changes. Keys are compared with `<`, so every node iterates in the same order.
+ * An immutable map that is sorted by its keys. `edit` returns a draft of the next version. The draft copies only the
+ * chunks that it changes. Keys are compared with `<`, so every node iterates in the same order.
  */
 import { assert } from './assert.ts';
 import { countLeading } from './binary-search.ts';
@@ -143,8 +143,8 @@ export class OrderedMapDraft<Key extends OrderedKey, Value> {
   }
 
   /**
-   * Moves the second half of a chunk that is too large into a new chunk. If the inserted key is the last key of the
-   * chunk, only this key moves, so chunks stay full when keys are inserted in increasing order.
+   * Splits a chunk that is too large: its second half moves into a new chunk. If the inserted key is the last key of
+   * the chunk, only this key moves. This way, chunks stay full when keys are inserted in increasing order.
    */
   #split(chunks: Chunk<Key, Value>[], number: number, insertedAt: number): void {
     const chunk = chunks[number];

@@ -1,6 +1,6 @@
 /**
  * Limits the memory that connections use, per connection and for the whole listener. The last quarter of the listener's
- * memory is reserved for connections that use little memory, so that a few connections cannot block all others.
+ * memory is reserved for connections with a low usage. A few connections therefore cannot block all others.
  */
 import { ClientShares } from './client-shares.ts';
 import type { MetricsPage } from './metrics.ts';
@@ -11,8 +11,8 @@ export interface PeerMemoryLimits {
 }
 
 /**
- * If all connections together use more than this fraction of the listener's memory, the limit per connection is divided
- * by `crowdedPart`.
+ * A fraction of the listener's memory. If the total usage exceeds it, the limit per connection is divided by
+ * `crowdedPart`.
  */
 const crowdedFrom = 0.75;
 const crowdedPart = 16;
@@ -31,7 +31,7 @@ export class PeerMemoryBudget {
     return this.#bytes;
   }
 
-  /** The metric for the limit per connection shows only the connection that uses the most memory. */
+  /** For the limit per connection, the metric shows only the connection with the highest usage. */
   write(page: MetricsPage, listener: string, what: 'arriving' | 'produce'): void {
     const { connectionBytesMax, listenerBytesMax } = this.#limits;
     const { byConnection, byListener } = this.refused;

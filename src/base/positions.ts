@@ -1,8 +1,8 @@
 /**
  * Offsets and epochs of partitions, and indexes and terms of the metadata quorum.
  *
- * The offsets of the records in a log increase, but have gaps where compaction has removed records, and at control
- * batches.
+ * Record offsets increase within a log, but they can have gaps. A gap exists at each control batch, and wherever
+ * compaction has removed records.
  */
 import { assert } from './assert.ts';
 import {
@@ -50,7 +50,7 @@ function isLeaderEpoch(value: unknown): value is number {
   return isPosition(value) && value <= leaderEpochMax;
 }
 
-/** Identifies one registration of a broker: the index of the metadata entry with the registration. */
+/** Identifies one registration of a broker. The value is the index of the registration in the metadata log. */
 export type BrokerEpoch = Branded<number, 'BrokerEpoch'>;
 /** The partition epoch increases by one with every change of a partition's state. */
 export type PartitionEpoch = Branded<number, 'PartitionEpoch'>;
@@ -58,7 +58,7 @@ export type PartitionEpoch = Branded<number, 'PartitionEpoch'>;
 export const [brokerEpoch, parseBrokerEpoch] = positionType<BrokerEpoch>('broker epoch');
 export const [partitionEpoch, parsePartitionEpoch] = positionType<PartitionEpoch>('partition epoch');
 
-/** The term is 0 only before the first election, and never decreases in one storage directory. */
+/** The term is 0 only before the first election. The term stored in a storage directory never decreases. */
 export type Term = Branded<number, 'Term'>;
 /** The first entry has index 1, so the index 0 means "before the first entry". */
 export type LogIndex = Branded<number, 'LogIndex'>;
@@ -83,7 +83,8 @@ export const termZero = term(0);
 export const indexZero = logIndex(0);
 
 /**
- * What the caller of an append waits for. `durable`: the batches must be durable. `written`: the batches must be
- * written. `more`: the caller does not wait, and appends more batches soon, so the log may flush all of them later.
+ * Specifies what the caller of an append waits for. With `durable`, the caller waits until the batches are durable.
+ * With `written`, it waits until they are written. With `more`, it does not wait. It will soon append more batches, so
+ * the log may delay the flush.
  */
 export type RequiredDurability = 'durable' | 'written' | 'more';

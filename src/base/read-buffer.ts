@@ -1,6 +1,6 @@
 /**
- * Reusable memory for reads. Node.js runs a full garbage collection after every few dozen megabytes of new buffers, so
- * a reader of a whole log would spend most of its time on garbage collection.
+ * Reusable memory for reads. Node.js runs a full garbage collection after every few dozen megabytes of new buffers.
+ * Without reuse, a reader of a whole log would spend most of its time on garbage collection.
  */
 import { assert } from './assert.ts';
 
@@ -18,8 +18,8 @@ export class ReadBuffer {
    * Returns memory for a read at `position` in a file. The next read overwrites the result of the previous read.
    *
    * Many processors copy five times slower if the source and the destination have the same offset within a memory page
-   * (4K aliasing). The source is the page cache, where the offset within the page is the same as in the file.
-   * Therefore, the offset of the returned memory within its page differs by half a page from the offset of the source.
+   * (4K aliasing). The source is the page cache, so `position` determines the source offset. The method shifts the
+   * returned memory by half a page from that offset.
    */
   borrow(length: number, position: number): Uint8Array {
     if (length > retainedBytesMax) return new Uint8Array(length);

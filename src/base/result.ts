@@ -1,6 +1,6 @@
 /**
- * `Result` is the outcome of an operation: a value, or a problem that the caller must handle. `Branded` defines
- * different types for numbers with different meanings, for example for offsets and epochs.
+ * `Result` is the outcome of an operation: a value, or a problem that the caller must handle. `Branded` gives each kind
+ * of number its own type, for example offsets and epochs.
  */
 import { assert } from './assert.ts';
 
@@ -17,8 +17,8 @@ export function refused<Problem>(problem: Problem): { readonly ok: false; readon
 }
 
 /**
- * Each branded type has a constructor, which asserts that the value is valid, and a parser for untrusted input, which
- * returns a `Result`.
+ * Each branded type has a constructor and a parser. The constructor asserts that the value is valid. The parser is for
+ * untrusted input, and returns a `Result`.
  */
 
 declare const brand: unique symbol;

@@ -1,6 +1,6 @@
 /**
- * Limits the number of operations that run at the same time. The owners of operations, for example connections, take
- * turns, so an owner with many operations delays only its own operations.
+ * Limits the number of operations that run at the same time. Each operation has an owner, for example a connection. The
+ * owners take turns, so an owner with many operations delays only its own operations.
  */
 // tidy: synchronous-core: a semaphore returns promises to the callers that wait
 import { assert } from './assert.ts';
@@ -55,8 +55,8 @@ export class Semaphore {
   }
 
   /**
-   * Acquires a permit for `owner`. Returns undefined if a permit is free, and otherwise a promise that resolves when
-   * the caller gets its permit.
+   * Acquires a permit for `owner`. Returns undefined if the caller gets the permit immediately. Otherwise, returns a
+   * promise that resolves when the caller gets its permit.
    */
   acquire(owner = ''): Promise<void> | undefined {
     if (!this.isFree) return new Promise((resolve) => this.#waiting.add(owner, resolve));
@@ -79,7 +79,10 @@ interface LimiterClock {
   callAfterMs(delayMs: number, action: () => void): unknown;
 }
 
-/** Pause after a long computation, as a multiple of its duration, so that other work can run. */
+/**
+ * After a long computation, the pause is the computation time multiplied by this factor. Other work runs during the
+ * pause.
+ */
 const pauseFactor = 4;
 
 /**

@@ -8,7 +8,10 @@ export interface StateMachine<Event, Effect> {
   step(event: Event): readonly Effect[];
 }
 
-/** `nowMs` comes from the monotonic clock for timeouts, and `wallMs` from the wall clock for stored timestamps. */
+/**
+ * `nowMs` comes from the monotonic clock and is used for timeouts. `wallMs` comes from the wall clock and is used for
+ * stored timestamps.
+ */
 export interface EventTime {
   readonly nowMs: number;
   readonly wallMs: number;

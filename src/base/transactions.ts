@@ -6,7 +6,7 @@ import type { Offset } from './positions.ts';
 export type TransactionOutcome = 'commit' | 'abort';
 
 /**
- * `read-committed`: the consumer gets no records of open transactions, and must skip the records of aborted
+ * With `read-committed`, the consumer gets no records of open transactions, and must skip the records of aborted
  * transactions.
  */
 export type IsolationLevel = 'read-uncommitted' | 'read-committed';
@@ -14,8 +14,7 @@ export type IsolationLevel = 'read-uncommitted' | 'read-committed';
 export interface AbortedTransaction {
   readonly producerId: number;
   /**
-   * From this offset on, the consumer skips the transactional batches of the producer until the next control batch of
-   * the same producer.
+   * The consumer skips the producer's transactional batches from this offset up to the producer's next control batch.
    */
   readonly firstOffset: Offset;
 }
@@ -25,25 +24,24 @@ const endsMax = 1000;
 /**
  * Verifications of transactions (T5).
  *
- * A partition or a group accepts the first records or offsets of a transaction only after the transaction coordinator
- * has confirmed that the transaction is open. If a transaction of the same producer ends in the meantime, the
- * confirmation is no longer valid: the producer may already have another transaction.
+ * A partition or a group must verify a transaction before it accepts the first records or offsets. The transaction
+ * coordinator must confirm that the transaction is open. If a transaction of the same producer ends in the meantime,
+ * the confirmation is no longer valid: the producer may already have another transaction.
  *
- * Each verification has a number. When a transaction ends, the number for new verifications increases. The number of a
- * verification therefore shows whether a transaction has ended since the verification began. The broker stores nothing
+ * Each verification has a number. When a transaction ends, the number for new verifications increases. By comparing the
+ * numbers, the broker can tell whether a transaction has ended since a verification began. The broker stores nothing
  * for a running verification, so a client with many producers cannot use up the memory for verifications.
  */
 export class TransactionVerifications<Key> {
   /**
-   * For each producer, the lowest valid number of a verification. Verifications with lower numbers began before the
-   * latest transaction of the producer ended. The map is sorted by these numbers.
+   * For each producer, the lowest verification number that is still valid. A lower number means that a transaction of
+   * the producer has ended since the verification began. The map is sorted by these numbers.
    */
   readonly #ends = new Map<Key, number>();
   #last = 0;
   /**
-   * Verifications with a lower number are not valid for any producer. `#ends` has a limited size. When it drops the
-   * entry of a producer, all verifications that began before the end of the last transaction of this producer become
-   * invalid.
+   * Verifications with a lower number are not valid for any producer. `#ends` has a limited size. When an entry is
+   * dropped from `#ends`, its number is stored here.
    */
   #validFrom = 0;
 
@@ -66,8 +64,8 @@ export class TransactionVerifications<Key> {
   }
 
   /**
-   * Invalidates the verifications of a producer that began before this call. The caller must call this method when a
-   * transaction of the producer has ended.
+   * Invalidates all earlier verifications of one producer. The caller must call this method when a transaction of the
+   * producer has ended.
    */
   end(key: Key): void {
     this.#last += 1;

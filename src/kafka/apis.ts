@@ -23,7 +23,7 @@ import { aclApis, loginApis } from './security-handlers.ts';
 import { topicApis } from './topic-handlers.ts';
 import { transactionApis } from './transaction-handlers.ts';
 
-/** From this version of ApiVersions on, clients send the name and the version of their software. */
+/** Starting with this version of ApiVersions, clients send the name and the version of their software. */
 const softwareFrom = 3;
 const softwareFormat = /^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$/;
 
@@ -85,8 +85,8 @@ export function refuseVersion(
   const [lowest, highest] = versions;
   if (version >= lowest && version <= highest) return undefined;
   if (api.key === apiVersionsApi.key) {
-    // Every client can read version 0 of the ApiVersions response. From this response, the client chooses a supported
-    // version of ApiVersions, and sends the request again.
+    // Every client can read version 0 of the ApiVersions response. The client chooses a supported version from the list
+    // in this response, and sends the request again.
     const response = { errorCode: kafkaErrors.unsupportedVersion, apiKeys: keysWithoutLogin };
     return { type: 'response', ownedParts: encodeResponse(apiVersionsApi, { version: 0, correlationId }, response) };
   }

@@ -30,8 +30,8 @@ import { readBatch } from './record-search.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
 /**
- * Returns this broker with the topics that the client can describe, or an error if the client has no permission for the
- * operation on the cluster.
+ * Returns this broker, limited to the topics that the client may describe. Returns an error if the client has no
+ * permission for the operation on the cluster.
  */
 function findHost({ log, context }: KafkaCall, operation: 'describe' | 'alter'): Result<LocalBroker, ApiProblem> {
   const host = log.find();
@@ -40,7 +40,7 @@ function findHost({ log, context }: KafkaCall, operation: 'describe' | 'alter'):
   return allowed.ok ? ok({ ...host.value, image: visibleTo(context.identity, host.value.image) }) : allowed;
 }
 
-/** Describes the directories of this broker. A client asks each broker for the directories of that broker. */
+/** Describes the directories of this broker. A client must ask each broker separately. */
 async function describeLogDirs(
   call: KafkaCall,
   { topics }: RequestOf<typeof describeLogDirsApi>,
@@ -66,8 +66,8 @@ async function describeLogDirs(
       usableBytes: disk?.freeBytes ?? freeBytes ?? -1,
       topics: [...byTopic].map(([name, rows]) => ({
         name,
-        // In Kafka, this lag is the number of offsets by which the high watermark exceeds the log end offset.
-        // The high watermark of a replica never exceeds its log end offset, so the lag is 0.
+        // In Kafka, this lag shows how far the log end offset is behind the high watermark. The high watermark of a
+        // replica never exceeds its log end offset, so the lag is 0.
         partitions: rows.map((row) => ({ ...row, offsetLag: 0, isFutureKey: false })),
       })),
     };
@@ -76,8 +76,8 @@ async function describeLogDirs(
 }
 
 /**
- * Returns an error for each replica that is not already in the requested directory, because Odradek cannot move a
- * replica to another directory of the same broker.
+ * Returns an error for each replica that is not already in the requested directory. Odradek cannot move a replica to
+ * another directory of the same broker.
  */
 async function alterReplicaLogDirs(
   call: KafkaCall,
@@ -111,20 +111,20 @@ async function alterReplicaLogDirs(
 }
 
 /**
- * Maximum number of producers for which the response contains the time of their last batch. The broker must read each
- * of these batches from the log.
+ * Maximum number of producers for which the response contains the time of the last batch. The broker must read each of
+ * these batches from the log.
  */
 const timedProducersMax = 100;
 
 type ProducerRow = ResponseOf<typeof describeProducersApi>['topics'][number]['partitions'][number];
 
-/** Describes the producers whose batches the partition remembers to detect duplicates, and their open transactions. */
+/** Describes the producers that the partition tracks for duplicate detection, and their open transactions. */
 async function describeProducers(
   call: KafkaCall,
   { topics }: RequestOf<typeof describeProducersApi>,
 ): Promise<ResponseOf<typeof describeProducersApi>> {
-  // If a request contains a partition several times, the response describes the partition only once, because a
-  // partition can have 10,000 producers.
+  // A partition can have 10,000 producers. So the response describes each partition only once, even if the request
+  // repeats it.
   const asked = partitionsByTopic(topics);
   const described = [];
   for (const [name, partitionIndexes] of asked) {
@@ -132,7 +132,7 @@ async function describeProducers(
     for (const partitionIndex of partitionIndexes) {
       const found = findProducers(call, name, partitionIndex);
       const activeProducers = found.ok ? await producerRows(call, found.value) : [];
-      // Clients search for the leader of the partition again after NOT_LEADER_OR_FOLLOWER, but not after NOT_CONTROLLER.
+      // Clients look up the partition's leader again after NOT_LEADER_OR_FOLLOWER, but not after NOT_CONTROLLER.
       const errorCode = found.ok ? kafkaErrors.none : kafkaErrorCode(found.problem.error);
       partitions.push({ partitionIndex, ...errorFields(found), errorCode, activeProducers });
     }
@@ -185,7 +185,8 @@ const getQuorumMethod: NodeMethod<undefined, GetQuorumResponse> = {
 };
 
 /**
- * Returns the quorum description of the leader, because only the leader knows the log end offsets of the other voters.
+ * Gets the description of the quorum from the leader, because only the leader knows the log end offsets of the other
+ * voters.
  */
 async function readQuorum(call: KafkaCall): Promise<Result<QuorumDescription, ApiProblem>> {
   const { describeQuorum, nodes, context, clock } = call;

@@ -1,5 +1,5 @@
 /**
- * The cluster from the view of Kafka clients: the names of topics, and active brokers with their Kafka endpoints.
+ * The cluster as Kafka clients see it: the names of topics, and active brokers with their Kafka endpoints.
  */
 import { hostAndPort } from '../base/endpoint.ts';
 import { topicId, type BrokerId } from '../base/ids.ts';
@@ -19,7 +19,7 @@ export function nameFromKafka(name: string): string {
   return namesFromKafka.get(name) ?? name;
 }
 
-/** Returns true if the prefix selects an internal topic by its name in Kafka, but not by its name in this cluster. */
+/** Returns true if the prefix matches the Kafka name of an internal topic, but not its Odradek name. */
 export function selectsOnlyKafkaName(prefix: string): boolean {
   return Array.from(internalNamesInKafka).some(
     ([name, inKafka]) => inKafka.startsWith(prefix) && !name.startsWith(prefix),

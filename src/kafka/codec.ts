@@ -1,9 +1,8 @@
 /**
  * Converts requests and responses between frames and the objects that `schema.ts` describes.
  *
- * The functions that read and write a message differ between the versions of the message. The codec creates the
- * functions for a version when the version is used for the first time. The frames have no length prefix, because the
- * network adapter adds and removes the prefix.
+ * Each version of a message has its own read and write functions. The codec creates them when the version is first
+ * used. The frames have no length prefix, because the network adapter adds and removes the prefix.
  */
 import { ok, refused, type Result } from '../base/result.ts';
 import { MalformedMessage, MessageReader, MessageWriter } from './message-bytes.ts';
@@ -242,8 +241,8 @@ const numberCodecs: Readonly<Record<Exclude<ScalarType, 'string' | 'bytes' | 're
 };
 
 /**
- * Reads the length of an array, a text or bytes. The length -1 means null. In flexible versions, the message contains
- * the length plus one.
+ * Reads the length of an array, a string or a byte sequence. The length -1 means null. In flexible versions, the
+ * message contains the length plus one.
  */
 function readLength(reader: MessageReader, isFlexible: boolean, isNullable: boolean, isText = false): number {
   const length = isFlexible ? reader.unsignedVarint() - 1 : isText ? reader.int16() : reader.int32();
@@ -316,7 +315,10 @@ function arrayCodec(type: ScalarType | Fields, context: FieldContext, isNullable
   };
 }
 
-/** A struct in an array. If the struct contains arrays, the decoder treats its texts as the names of these arrays. */
+/**
+ * A struct in an array. If the struct contains arrays, the decoder counts their elements under each string field of the
+ * struct. For example, partitions count under their topic name.
+ */
 function elementCodec(fields: Fields, context: FieldContext): Codec {
   const struct = structCodec(fields, context);
   const textFields = Object.keys(fields).filter((name) => fields[name]?.type === 'string');

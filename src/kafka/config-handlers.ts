@@ -2,8 +2,8 @@
  * The APIs for configs: DescribeConfigs, AlterConfigs, IncrementalAlterConfigs and ListConfigResources.
  *
  * In Kafka messages, all configs have the names that Kafka uses. For example, the broker config `log.retention.ms` is
- * the default of the topic config `retention.ms`. Some values differ from Kafka, and some configs of Kafka have no
- * effect in Odradek.
+ * the default of the topic config `retention.ms`. Some values differ from those in Kafka, and some Kafka configs have
+ * no effect in Odradek.
  */
 import { commandOf, findResource } from '../api/cluster/configs.ts';
 import { updatePaths } from '../api/metadata/topic-service.ts';
@@ -80,15 +80,15 @@ const brokerNames: ReadonlyMap<string, string> = new Map([
 ]);
 /**
  * Kafka tools expect a number for this config. If the value is `auto`, each broker uses its own setting
- * `broker.catch_up_rate`, and there is no common number. The response then contains the largest number, which means "no
- * limit".
+ * `broker.catch_up_rate`. Because there is no common number, the response contains the largest possible number, which
+ * means "no limit".
  */
 const throttledRate = 'leader.replication.throttled.rate';
 /** The configs of a group have the same names as the configs of the cluster, but without this prefix. */
 const groupPrefix = 'group.';
 const namesAtBroker = new Map([...brokerNames].map(([name, brokerName]) => [brokerName, name]));
 
-/** Topic configs of Kafka whose functions do not exist in Odradek. The broker accepts only the values in this table. */
+/** Kafka topic configs for features that Odradek does not have. The broker accepts only the values in this table. */
 const fixedConfigs = new Map([
   ['errors.deadletterqueue.group.enable', 'false'],
   ['remote.log.copy.disable', 'false'],
@@ -97,13 +97,13 @@ const fixedConfigs = new Map([
 ]);
 
 /**
- * In Kafka, the defaults of these configs come from configs with the unit hours, such as `log.retention.hours`. The
- * response to DescribeConfigs therefore does not contain these defaults as synonyms.
+ * In Kafka, the defaults of these configs come from settings in hours, such as `log.retention.hours`. The response to
+ * DescribeConfigs therefore does not contain these defaults as synonyms.
  */
 const defaultsInHours: ReadonlySet<string> = new Set(['retention.ms', 'segment.ms']);
 /**
- * The lowest values that Kafka allows for these configs. If Odradek does not support a value that Kafka allows, the
- * broker uses the nearest supported value.
+ * The lowest values that Kafka allows for these configs. If Kafka allows a value but Odradek does not, the broker uses
+ * the nearest supported value.
  */
 const lowestInKafka = new Map([
   ['max.compaction.lag.ms', 1],
@@ -266,7 +266,7 @@ function parseResource({ resourceType, resourceName }: AskedResource): Result<Na
   if (resourceType !== brokerResource) return refused(noConfigs(resourceType));
   if (resourceName === '') return ok(cluster);
   const brokerId = parseBrokerId(Number(resourceName));
-  // With other notations of the number, such as `01`, a request could contain the same broker many times.
+  // If other spellings of the number were allowed, such as `01`, a request could name the same broker many times.
   return brokerId.ok && String(brokerId.value) === resourceName
     ? ok({ scope: 'broker', brokerId: brokerId.value } as const)
     : refused({ error: 'invalid-request', message: `${JSON.stringify(resourceName)} is not a broker id` });
@@ -340,8 +340,8 @@ function findRows(
   const rows = configRows(image, resource);
   if (resource.scope === 'broker') return ok([...rows, ...startupRows(call, image, resource.brokerId)]);
   if (resource.scope !== 'cluster') return ok(rows);
-  // A broker resource with an empty name means all brokers. The response then contains only the values that are set for
-  // all brokers.
+  // A broker resource with an empty name means all brokers. For this resource, the response contains only the values
+  // that are set for all brokers.
   const own = new Set([...configsSetOn(image, cluster).keys()].map((name) => brokerNames.get(name) ?? name));
   return ok(rows.filter(({ name }) => own.has(name)));
 }
@@ -376,7 +376,7 @@ export function readChanges(
           `the config ${name} can only be ${fixed}, because Odradek does not have the function of this config`,
         ),
       );
-    // If a request deletes a config that does not exist, the request succeeds, because such a config has no value.
+    // Deleting an unknown config succeeds, because the config has no value anyway.
     const isKnown = definition !== undefined || kafkaConfigs.has(name);
     // Kafka accepts unknown configs for a broker, because they can belong to plugins of the broker.
     const isPlugin = isOfBroker && (!isKnown || brokerNames.has(askedName));
@@ -431,8 +431,8 @@ interface ChangedResource extends AskedResource {
 }
 
 /**
- * Returns an error message for each resource that the request contains several times, or whose new config value is
- * missing.
+ * Returns an error message for each invalid resource. A resource is invalid if it occurs several times in the request,
+ * or if a new config value is missing.
  */
 function findInvalidResources(resources: readonly ChangedResource[]): ReadonlyMap<ChangedResource, string> {
   const problems = new Map<ChangedResource, string>();
@@ -456,7 +456,8 @@ type Alteration<Resource> = (
 ) => Result<readonly ConfigChange[], ApiProblem>;
 
 /**
- * Sends the changes of each resource to the controller. `changesOf` finds the changes in the request for one resource.
+ * Sends the changes of each resource to the controller. `changesOf` extracts the changes of one resource from the
+ * request.
  */
 async function alterResources<Resource extends ChangedResource>(
   { metadata, context }: KafkaCall,
@@ -510,7 +511,8 @@ function incrementalAlterConfigs(
   return alterResources(call, request, (image, found, { configs }) => {
     const asked = new Map<string, { name: string; value: string | null | undefined }>();
     for (const change of configs) {
-      // `readChanges` also finds repeated configs, but `valueAfter` can read all configs for each repetition.
+      // `readChanges` also rejects a repeated config, but it runs too late. Before it runs, `valueAfter` may read all
+      // configs for each repetition.
       if (asked.has(change.name)) return refused(configOccursTwice(change.name));
       const value = valueAfter(image, found, change);
       if (!value.ok) return value;

@@ -40,14 +40,14 @@ import { produceApi } from './messages/data.ts';
 
 /**
  * Maximum number of requests without a response on one connection. Flow control also limits the total size of these
- * requests, so only a client that sends very small requests can reach this number.
+ * requests. So a client can reach this limit only with very small requests.
  */
 const requestsOpenMax = 16_384;
-/** Maximum time until a client without a certificate has logged in. */
+/** A client without a certificate must log in within this time. */
 const loginMsMax = 10_000;
 /**
  * Clients that have not logged in can use only a quarter of the connections of the listener. If they use more, the node
- * closes the oldest of these connections, so that an attacker without a password cannot block all other clients.
+ * closes the oldest of these connections. So an attacker without a password cannot block all other clients.
  */
 const anonymousPart = 4;
 /** Maximum size of a request before the login. */
@@ -97,33 +97,34 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   readonly #credit: RequestCredit;
   readonly #login: ConnectionLogin;
   /**
-   * Closes the connection if the client does not log in within `loginMsMax`. Undefined if the client has a certificate,
-   * or if the listener has no TLS.
+   * Closes the connection if the client does not log in within `loginMsMax`. The timer is undefined if the client has a
+   * certificate, or if the listener has no TLS.
    */
   readonly #loginTimer: Timer | undefined;
   #requestsBeforeLogin = 0;
   /** Requests that are not started yet. */
   readonly #waiting = new RingQueue<OpenRequest>(requestsOpenMax);
-  /** Started requests without a sent response, in the order of their arrival. */
+  /** Requests that have started but are not answered yet, in the order of their arrival. */
   readonly #started = new Set<OpenRequest>();
-  /** The user whose quota for connections includes this connection. */
+  /** The user whose connection quota includes this connection. */
   #connectedAs: Identity | undefined;
   /**
-   * The error message if the client has a certificate, but its user has too many connections; otherwise undefined. If
-   * there is an error message, the connection ends when the client sends its first request.
+   * This error message is set only if the client has a certificate, but its user has too many connections. In that
+   * case, the connection ends when the client sends its first request.
    */
   readonly #refusal: string | undefined;
   /** True if the login has failed, the password of the user has changed, or the token of the user has expired. */
   #isLoggedOut = false;
   /**
-   * Set after the user of the connection has exceeded a quota. The connection starts no requests until this timer ends.
+   * This timer starts when the user of the connection exceeds a quota. The connection starts no requests until this
+   * timer ends.
    */
   #throttleTimer: Timer | undefined;
-  /** True if the connection ends after the responses to all received requests. */
+  /** True if the connection will end after it has answered all received requests. */
   #isEnding = false;
   #isNodeStopping = false;
   #isClosed = false;
-  /** True if a request that is not concurrent has started in this turn of the event loop. */
+  /** True if a non-concurrent request has started in this turn of the event loop. */
   #isTurnUsed = false;
 
   constructor(node: ConnectionContext, incoming: IncomingStream, stream: AcceptedStream) {
@@ -238,7 +239,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     this.#sendReplies();
   }
 
-  /** Cancels all started requests that wait, for example a fetch that waits for new records. */
+  /** Cancels all started requests that are waiting, for example a fetch that waits for new records. */
   #cancelStarted(): void {
     for (const { cancellation } of this.#started) cancellation.fire();
   }
@@ -278,8 +279,8 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   }
 
   /**
-   * Returns true once in each turn of the event loop. Many handlers respond without I/O, so the pipelined requests of
-   * one client would otherwise block all other clients.
+   * Returns true once in each turn of the event loop. Many handlers respond without I/O. Without this limit, the
+   * pipelined requests of one client would block all other clients.
    */
   #takeTurn(): boolean {
     if (this.#isTurnUsed) return false;
@@ -365,7 +366,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   }
 
   /**
-   * After an invalid request, the client could assign the next responses to the wrong requests, so the node closes the
+   * After an invalid request, the client could match the next responses to the wrong requests. So the node closes the
    * connection. For each `reason`, the log contains at most one warning per minute.
    */
   #failRequest(reason: string, why: string): void {

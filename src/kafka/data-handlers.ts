@@ -30,9 +30,12 @@ import { initTransactionalProducer } from './transaction-handlers.ts';
 /** This number means that an offset, timestamp, epoch or broker is missing. */
 const none = -1;
 const noBytes = new Uint8Array(0);
-/** From this version of Produce on, producers add partitions to a transaction without AddPartitionsToTxn (KIP-890). */
+/**
+ * Starting with this version of Produce, producers add partitions to a transaction without AddPartitionsToTxn
+ * (KIP-890).
+ */
 const addsPartitionsFrom = 12;
-/** From this version of Fetch on, consumers can read from followers. */
+/** Starting with this version of Fetch, consumers can read from followers. */
 const followerFetchFrom = 11;
 
 const acksNames = new Map([
@@ -43,11 +46,10 @@ const acksNames = new Map([
 
 /**
  * Minimum timeout of a produce request. If a client sends a shorter timeout, the broker uses this minimum. In Odradek,
- * the timeout includes the time in which the leader writes the batches. In Kafka, the timeout starts after the leader
- * has written the batches.
+ * the timeout includes the leader's own write. In Kafka, the timeout starts after the leader has written the batches.
  */
 const produceTimeoutMsMin = 1_000;
-/** Clients support Zstandard from this version of Produce on. */
+/** Starting with this version of Produce, clients support Zstandard. */
 const zstdFrom = 7;
 
 function findCodecProblem({ version }: KafkaCall, batch: Uint8Array): PartitionError | undefined {
@@ -57,8 +59,8 @@ function findCodecProblem({ version }: KafkaCall, batch: Uint8Array): PartitionE
 }
 
 /**
- * Returns true if the bytes are exactly one batch of version 2, as a Produce request must contain for each partition.
- * For other bytes, the response must not contain the error CORRUPT_MESSAGE, because clients would send the same bytes
+ * Returns true if the bytes are exactly one batch of version 2. A Produce request must contain one such batch for each
+ * partition. If the check fails, the error must not be CORRUPT_MESSAGE, because clients would send the same bytes
  * again.
  */
 function isOneBatch(batch: Uint8Array): boolean {
@@ -102,8 +104,8 @@ async function handleProduce(
         },
       ),
   });
-  // A producer with acks=0 gets no responses, so it notices an error only if the connection ends.
-  // After the end of the connection, the producer refreshes its metadata.
+  // A producer with acks=0 gets no responses, so it notices an error only if the connection ends. A closed connection
+  // makes the producer refresh its metadata.
   if (acksName === 'none')
     return topics.every(({ partitions }) => partitions.every((one) => isWrittenHere(call, outcomeOf(one))))
       ? 'none'
@@ -141,8 +143,8 @@ function isWrittenHere({ log }: KafkaCall, { topicId, partition, problem }: Outc
 }
 
 /**
- * After these errors, the response contains the log start offset. After the error UNKNOWN_PRODUCER_ID, the Java
- * producer needs this offset to begin a new epoch. Without this offset, the producer sends the same batch again.
+ * A response with one of these errors contains the log start offset. The Java producer needs it to begin a new epoch
+ * after UNKNOWN_PRODUCER_ID. Without the offset, the producer sends the same batch again.
  */
 const errorsWithLogStart: ReadonlySet<PartitionError['error']> = new Set([
   'fenced-producer-epoch',
@@ -169,8 +171,8 @@ function invalidAcks(acks: number): PartitionError {
 }
 
 /**
- * Returns the time at which the broker appended the batch. Returns -1 if the header of the batch does not contain this
- * time, because `message.timestamp.type` of the topic is not `LogAppendTime`.
+ * Returns the time at which the broker appended the batch. The batch header contains this time only if the topic's
+ * `message.timestamp.type` is `LogAppendTime`. Otherwise, the function returns -1.
  */
 function appendTimeOf(batch: Uint8Array | null): number {
   const header = batch === null ? undefined : new BatchHeader(batch);
@@ -327,7 +329,7 @@ async function handleListOffsets(
 
 type AskedOffset = RequestOf<typeof listOffsetsApi>['topics'][number]['partitions'][number];
 
-/** Returns the elements of `unique` that `partitions` contains several times. */
+/** Returns the elements of `unique` that occur several times in `partitions`. */
 function findRepeated(partitions: readonly AskedOffset[], unique: readonly AskedOffset[] = []): readonly AskedOffset[] {
   if (partitions.length === unique.length) return [];
   const kept = new Set(unique);
@@ -361,9 +363,9 @@ async function handleEpochEnds(
       partitions: partitions.map((one) => {
         const outcome = outcomeOf(one);
         const isKnown = one.leaderEpoch >= 0 && one.leaderEpoch <= currentEpochOf(outcome);
-        // If the log has only later epochs than the requested epoch, the records of the requested epoch were deleted.
-        // The response then contains the start of the log, as in Kafka. Without an offset, a consumer would assume that
-        // records were truncated, and reset its own offset.
+        // If all epochs in the log are later than the requested epoch, the records of that epoch were deleted. In that
+        // case, the response contains the start of the log, as in Kafka. If the response had no offset, a consumer
+        // would assume a truncation and reset its position.
         const { epoch = one.leaderEpoch, end = findLogStart(call, outcome) } =
           outcome.problem === undefined && isKnown ? outcome : { epoch: none, end: none };
         return {

@@ -5,7 +5,7 @@ import type { ApiProblem } from '../api/server/problems.ts';
 import { errorCodes, type ErrorName } from '../base/errors.ts';
 import type { Result } from '../base/result.ts';
 
-/** Error codes of Kafka for which `base/errors.ts` has no error. */
+/** Kafka error codes that have no equivalent in `base/errors.ts`. */
 export const kafkaErrors = {
   none: 0,
   unknownServerError: -1,
@@ -26,8 +26,8 @@ export const kafkaErrors = {
 } as const;
 
 /**
- * Kafka error codes for errors that only Odradek has. A Kafka client reacts correctly to each of these error codes: it
- * retries, refreshes its metadata, or reports the error.
+ * Maps errors that only Odradek has to Kafka error codes. A Kafka client reacts correctly to each of these error codes:
+ * it retries, refreshes its metadata, or reports the error.
  */
 const replacements: Partial<Record<ErrorName, number>> = {
   'node-starting': errorCodes['leader-not-available'].code,
@@ -62,15 +62,15 @@ const unexpectedByConsumers: ReadonlySet<number> = new Set(
 );
 
 /**
- * Converts an error code for a partition in the response to a Fetch request. A Java consumer throws an exception if it
- * does not expect the code, so the function replaces such a code by OFFSET_NOT_AVAILABLE. After this code, a consumer
- * refreshes its metadata and fetches again.
+ * Converts an error code for a partition in the response to a Fetch request. A Java consumer throws an exception for an
+ * unexpected code, so the function replaces such codes with OFFSET_NOT_AVAILABLE. That error makes a consumer refresh
+ * its metadata and fetch again.
  */
 export function fetchErrorCode(code: number): number {
   return unexpectedByConsumers.has(code) ? kafkaErrorCode('offset-not-here') : code;
 }
 
-/** After these errors, a request has had no effect, because no controller has received the request. */
+/** These errors mean that no controller has received the request, so the request had no effect. */
 const controllerMissing: ReadonlySet<ErrorName> = new Set([
   'not-controller',
   'voter-change-refused',
@@ -80,8 +80,8 @@ const controllerMissing: ReadonlySet<ErrorName> = new Set([
 ]);
 
 /**
- * Returns the error code for a request that changes or describes the cluster. If no controller has received the request,
- * the code is NOT_CONTROLLER, because most clients send such a request again only after this error.
+ * Returns the error code for a request that changes or describes the cluster. If no controller has received the
+ * request, the code is NOT_CONTROLLER. Most clients retry these requests only after that error.
  */
 export function adminErrorCode({ error }: Pick<ApiProblem, 'error'>): number {
   if (controllerMissing.has(error)) return errorCodes['not-controller'].code;
@@ -101,8 +101,8 @@ export function topicCreationErrorCode({ error }: Pick<ApiProblem, 'error'>): nu
 const apiNames = /\b(?:[A-Z][a-z]+){2,}\b|\b[a-z]+_[a-z_]+\b|\brequest id\b/;
 
 /**
- * Returns the message without its last part if that part recommends a method or a field of the gRPC API. A message of
- * the API states the problem first, and the solution last.
+ * An error message of the API states the problem first, and the solution last. This function removes the solution if it
+ * names a method or a field of the gRPC API.
  */
 export function messageForKafka(message: string): string {
   const end = message.lastIndexOf('; ');

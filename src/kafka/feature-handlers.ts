@@ -1,5 +1,5 @@
 /**
- * The features of the cluster: formats that all nodes must support before the cluster uses them.
+ * The features of the cluster. A feature is a format that the cluster uses only when all nodes support it.
  */
 import { updatePaths } from '../api/metadata/topic-service.ts';
 import { featureDefinitions, transactionVersion2Level } from '../metadata/features.ts';
@@ -9,7 +9,9 @@ import { updateFeaturesApi } from './messages/cluster.ts';
 import type { apiVersionsApi } from './messages/metadata.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
-/** From this version of UpdateFeatures on, requests contain the field `upgradeType` instead of `allowDowngrade`. */
+/**
+ * Starting with this version of UpdateFeatures, requests contain the field `upgradeType` instead of `allowDowngrade`.
+ */
 const upgradeTypeFrom = 1;
 const upgrade = 1;
 /** Up to this version of UpdateFeatures, the response has a result for each feature. */
@@ -20,11 +22,11 @@ type Features = Pick<
   'supportedFeatures' | 'finalizedFeatures' | 'finalizedFeaturesEpoch'
 >;
 
-/** A feature of Kafka. In Odradek, its level follows from the level of the feature `metadata`. */
+/** A feature of Kafka. In Odradek, its level is derived from the level of the feature `metadata`. */
 const transactionVersion = 'transaction.version';
 /**
- * The minimum version of each feature must be at least 1. Some clients that use version 3 of ApiVersions reject a
- * response with the minimum version 0.
+ * The minimum version of each feature must be at least 1. With ApiVersions v3, some clients reject a response in which
+ * the minimum is 0.
  */
 const supportedFeatures = [
   ...featureDefinitions.map(({ name, levelMin, levelMax }) => ({ name, minVersion: levelMin, maxVersion: levelMax })),
@@ -69,7 +71,7 @@ async function updateFeatures(
     const errorCode = error === 'feature-update-failed' ? kafkaErrors.invalidUpdateVersion : adminErrorCode({ error });
     return { errorCode, errorMessage: messageForKafka(message), results: [] };
   }
-  // This node waits until its metadata contains the change, so that the next request of the client finds the change.
+  // This node waits until its metadata contains the change, so that the next request of the client sees the change.
   await call.metadata.read({ ...context, metadataRevision: made.value.revision }, 'local');
   const results = call.version > resultsUntil ? [] : featureUpdates.map(({ feature }) => ({ feature, ...succeeded }));
   return { ...succeeded, results };

@@ -1,7 +1,7 @@
 /**
- * Fetch sessions (KIP-227). The broker remembers the partitions of a consumer. The later requests of this consumer contain
- * only the partitions that the consumer has added, changed or removed, and the responses contain only the partitions
- * that have changed.
+ * Fetch sessions (KIP-227). The broker remembers the partitions of a consumer. Later requests contain only the
+ * partitions that the consumer has added, changed or removed. The responses contain only the partitions that have
+ * changed.
  */
 import { describeIdentity, type Identity } from '../base/identity.ts';
 import { ok, refused, type Result } from '../base/result.ts';
@@ -22,7 +22,7 @@ type FetchedPartition = FetchedTopic['partitions'][number];
 const sessionsMax = 1_000;
 /** Maximum number of partitions in all sessions together. */
 const partitionsMax = 100_000;
-/** If the cache is full, a new session replaces only a session that has had no requests for at least this time. */
+/** How long a session must be unused before a full cache can evict it. */
 const unusedMsMin = 120_000;
 const sessionIdMax = 2 ** 31 - 1;
 const epochMax = 2 ** 31 - 1;
@@ -31,7 +31,7 @@ const epochMax = 2 ** 31 - 1;
 const startEpoch = 0;
 const endEpoch = -1;
 
-/** From this version of Fetch on, requests contain the ids of the topics instead of their names. */
+/** Starting with this version of Fetch, requests contain the ids of the topics instead of their names. */
 const topicIdsFrom = 13;
 
 interface SessionPartition {
@@ -61,7 +61,7 @@ class FetchSession {
    */
   hasInvalidName = false;
   /**
-   * The keys are topic names or topic ids. A fetch reads the topics in the order of this map until the response is
+   * The keys are topic names or topic ids. The broker reads the topics in the order of this map until the response is
    * full.
    */
   readonly #topics = new Map<string, SessionTopic>();
@@ -81,7 +81,7 @@ class FetchSession {
 
   /**
    * Applies the changes in a request to the session. If the request contains a partition twice, the last occurrence
-   * applies, as in Kafka.
+   * wins, as in Kafka.
    */
   update({ topics, forgottenTopicsData }: Pick<FetchRequest, 'topics' | 'forgottenTopicsData'>): void {
     for (const { partitions, ...names } of topics) {
@@ -137,8 +137,7 @@ function mustRespond({ partitions }: SessionTopic, fetched: FetchedPartition): b
   const known = partitions.get(partitionIndex);
   if (known === undefined) return false;
   const isChanged = highWatermark !== known.highWatermark || logStartOffset !== known.logStartOffset;
-  // After an error of this partition, the next response must contain the partition, even if its offsets have not
-  // changed.
+  // If this partition had an error, the next response must contain it, even if its offsets have not changed.
   known.highWatermark = errorCode === kafkaErrors.none ? highWatermark : -1;
   known.logStartOffset = logStartOffset;
   if (hasRecords(fetched)) {
@@ -163,7 +162,7 @@ export interface SessionFetch {
 export class FetchSessions {
   readonly #random: Random;
   readonly #monotonicMs: () => number;
-  /** The sessions are in the order of their latest requests, beginning with the oldest request. */
+  /** The sessions are ordered by last use. The least recently used session comes first. */
   readonly #sessions = new Map<number, FetchSession>();
   #partitionCount = 0;
 
@@ -202,7 +201,7 @@ export class FetchSessions {
   #continue(session: FetchSession, request: FetchRequest): SessionFetch {
     this.#remove(session.id);
     session.update(request);
-    // If the response contains no session id, the next request of the consumer contains all its partitions.
+    // If the response contains no session id, the consumer lists all its partitions in the next request.
     if (session.partitionCount === 0 || session.hasInvalidName || !this.#hasRoom(session))
       return {
         topics: session.listTopics(),

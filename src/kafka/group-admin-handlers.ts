@@ -1,8 +1,7 @@
 /**
  * The APIs with which operators list, describe and delete consumer groups.
  *
- * Kafka has one API for groups with the classic protocol, and another API for groups whose partitions the coordinator
- * assigns.
+ * Kafka has one API for groups with the classic protocol, and another for groups with the consumer protocol.
  */
 import { classicSubscription, topicName } from '../api/group/requests.ts';
 import { canDescribeTopic, isAllowed } from '../api/server/access.ts';
@@ -24,7 +23,10 @@ import { allowedOperations } from './metadata-handlers.ts';
 import { consumerGroupDescribeApi, deleteGroupsApi, describeGroupsApi, listGroupsApi } from './messages/groups.ts';
 import type { ResponseOf } from './schema.ts';
 
-/** From this version of DescribeGroups on, the response for a missing group is an error instead of the state `Dead`. */
+/**
+ * From this version of DescribeGroups on, the broker returns an error for a missing group. Older versions return the
+ * state `Dead`.
+ */
 const notFoundErrorFrom = 6;
 
 export const groupAdminApis: readonly ServedApi[] = [
@@ -65,7 +67,7 @@ export const groupAdminApis: readonly ServedApi[] = [
   })),
 ];
 
-/** Returns a test for the values in a filter of ListGroups. The test ignores case. An empty filter selects all values. */
+/** Converts a ListGroups filter into a case-insensitive predicate. An empty filter selects all values. */
 function selectorOf(filter: readonly string[]): (value: string) => boolean {
   const wanted = new Set(filter.map((value) => value.toLowerCase()));
   return (value) => wanted.size === 0 || wanted.has(value.toLowerCase());
@@ -125,8 +127,8 @@ async function listGroups(call: KafkaCall): Promise<Result<readonly GroupSummary
 }
 
 /**
- * Describes each group only once, and one group after the other, because the description of a large group needs much
- * memory.
+ * The description of a large group needs a lot of memory, so this function skips duplicates and describes one group at
+ * a time.
  */
 async function describeEach<Row>(
   groups: readonly string[],
@@ -137,7 +139,10 @@ async function describeEach<Row>(
   return rows;
 }
 
-/** Returns true if the members of the group use the consumer protocol, or used it before they left the group. */
+/**
+ * Returns true if the members of the group use the consumer protocol. For an empty group, the protocol of its former
+ * members counts.
+ */
 function isConsumerGroup(group: Group): boolean {
   return group.state?.classic === undefined && hasHadMembers(group);
 }
@@ -167,13 +172,13 @@ async function describeClassicGroup(call: KafkaCall, groupId: string): Promise<C
     groupState:
       state === 'rebalancing' && classic?.phase === 'completing' ? 'CompletingRebalance' : classicStates[state],
     protocolType: classic?.protocolType ?? defaultProtocolType(hasHadMembers(group)),
-    // During a rebalance, the protocol and the assignment can still change, and Kafka returns neither of them.
+    // During a rebalance, the protocol and the assignment can still change, so Kafka does not return them.
     protocolData: isStable ? (classic?.protocol ?? '') : '',
     members: classic === undefined ? [] : classicMembers(classic, isStable, isVisible),
   };
 }
 
-/** Omits the subscription and the assignment of a consumer if they contain a topic that the client cannot describe. */
+/** The client sees the subscription and the assignment of a consumer only if it may describe all topics in them. */
 function classicMembers(
   classic: ClassicState,
   isStable: boolean,

@@ -93,7 +93,10 @@ const lookAgain: GroupProblem = { code: errorCodes['not-coordinator'].code, refu
 
 const invalidGroupId: GroupProblem = { code: groupErrors.invalidGroupId, refusal: undefined };
 
-/** Returns this broker with its metadata, which contains only the topics that the client can describe. */
+/**
+ * Returns this broker with its metadata. The metadata contains only the topics that the client has permission to
+ * describe.
+ */
 export function findBroker({ log, context }: KafkaCall): Result<LocalBroker, GroupProblem> {
   const broker = log.find();
   if (!broker.ok) return refused(lookAgain);
@@ -101,13 +104,13 @@ export function findBroker({ log, context }: KafkaCall): Result<LocalBroker, Gro
 }
 
 /**
- * Maximum time for which a request waits while the coordinator loads its groups. Some clients, such as kafkajs, do not
- * retry their first request after the error for a loading coordinator.
+ * Maximum time that a request waits for the coordinator to load its groups. Some clients, such as kafkajs, do not retry
+ * their first request after the error COORDINATOR_LOAD_IN_PROGRESS.
  */
 const loadingWaitMsMax = 5_000;
 const loadingPollMs = 50;
 
-/** For each command, the operation on the group that an ACL must allow. */
+/** The ACL operation that each command requires on the group. */
 const operations: Readonly<Record<GroupCommand['type'], AclOperation>> = {
   'join-classic': 'read',
   'sync-classic': 'read',

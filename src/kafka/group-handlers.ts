@@ -39,10 +39,7 @@ import { findTransactionsTopic } from './transaction-handlers.ts';
 const sessionMsMin = 6_000;
 /** From this version of JoinGroup on, a new member first gets a member id, and then joins with this id. */
 const joinsWithIdFrom = 4;
-/**
- * From this version of JoinGroup on, the response can tell the leader of a group that the group already has an
- * assignment.
- */
+/** From this version of JoinGroup on, the response can tell the group leader that an assignment already exists. */
 const skipsAssignmentFrom = 9;
 /** From this version of SyncGroup on, a request must contain the type and the name of the protocol. */
 const protocolNameFrom = 5;
@@ -200,7 +197,7 @@ async function leaveGroup(
 ): Promise<ResponseOf<typeof leaveGroupApi>> {
   const hasList = call.version >= memberListFrom;
   const leaving = hasList ? request.members : [{ memberId: request.memberId, groupInstanceId: null }];
-  // The coordinator compares each instance id of the request with each member of the group.
+  // The list is limited because the coordinator compares each instance id in it with each member of the group.
   if (leaving.length > groupLimits.membersPerGroupMax)
     return { errorCode: errorCodes['invalid-request'].code, members: [] };
   const left = await callGroup(call, request.groupId, 'classic-left', (groupId) => ({
@@ -257,7 +254,7 @@ function findHeartbeatProblem({ version }: KafkaCall, request: ConsumerHeartbeat
   return hasTopics ? undefined : 'the first request of a member must contain the subscribed topics';
 }
 
-/** This message names no topic, because the subscription can contain the stored topics of another user. */
+/** This message names no topic, because the stored subscription can contain topics of another user. */
 const subscriptionDenied =
   'the client has no permission to describe all topics of the subscription; ask an administrator to add an ACL';
 
@@ -320,7 +317,7 @@ async function consumerHeartbeat(
     memberId,
     memberEpoch: epoch,
     // The coordinator does not delay responses to Kafka clients, so a member gets a new assignment only with the
-    // response to its next heartbeat. A config therefore limits the heartbeat interval.
+    // response to its next heartbeat. To keep this wait short, a config limits the heartbeat interval.
     heartbeatIntervalMs: Math.min(heartbeatMs, durationOf(image, 'group.consumer.heartbeat.interval.ms', group)),
     assignment: {
       topicPartitions: Array.from(assigned, ([topicId, partitions]) => ({

@@ -1,6 +1,5 @@
 /**
- * Connects the handler of an API with its messages: a handler gets a decoded request and returns the values of the
- * response.
+ * Connects each API to its handler. A handler gets a decoded request and returns the values of the response.
  */
 import type { LeaderClient } from '../api/log/leader-client.ts';
 import type { Transfer, TransferDirection, TransferQuotas, UserQuotas } from '../api/log/quotas.ts';
@@ -30,14 +29,14 @@ import type { Api, Decoded, Encodable, Fields } from './schema.ts';
 export interface KafkaContext {
   readonly nodeId: NodeId;
   /**
-   * Returns the endpoint of this node for Kafka clients. Handlers need this function while the metadata does not
+   * Returns the endpoint of this node for Kafka clients. Handlers need this function because the metadata may not
    * contain the endpoint yet.
    */
   readonly advertised: () => string | undefined;
   /** Maximum number of connections of the listener. */
   readonly connectionsMax: number;
   readonly clock: Clock;
-  /** Measures the size and the free space of the disk. Undefined in simulations. */
+  /** Measures the size and the free space of the disk. Simulations leave this field undefined. */
   readonly vitals?: Pick<Vitals, 'disk'> | undefined;
   readonly random: Random;
   readonly eventLog: EventLog;
@@ -52,7 +51,7 @@ export interface KafkaContext {
   readonly calls: CallMetrics;
   readonly audit?: AuditLog;
   readonly quotas: UserQuotas;
-  /** Checks passwords and tokens. Undefined in simulations, which have no logins. */
+  /** Checks passwords and tokens. Simulations have no logins and leave this field undefined. */
   readonly logins?: Logins | undefined;
   /** Reports a violated invariant in a handler. The node then ends its process. */
   readonly onBug: (bug: unknown) => void;
@@ -69,9 +68,8 @@ export interface KafkaCall extends KafkaContext {
 }
 
 /**
- * Calculates how long a client must wait after a request because its user has exceeded a quota. The node does not delay
- * the response: the response tells the client how long to wait, and the connection starts no further requests during
- * this time (KIP-219).
+ * Calculates how long a client must wait when its user has exceeded a quota. The node responds immediately and includes
+ * the wait time in the response. During this time, the node starts no further requests from the connection (KIP-219).
  */
 export class RequestThrottle implements TransferQuotas {
   readonly #quotas: UserQuotas;
@@ -101,8 +99,8 @@ export class RequestThrottle implements TransferQuotas {
 }
 
 /**
- * `none`: the client expects no response. `close`: the client expects no response, but must notice an error, so the
- * node closes the connection.
+ * The outcome of a request for which the client expects no response. With `none`, the node sends nothing. With `close`,
+ * the node closes the connection so that the client notices an error.
  */
 export type WithoutResponse = 'none' | 'close';
 
@@ -143,8 +141,8 @@ const controllerWaitMsMax = 25_000;
 const controllerPollMs = 100;
 
 /**
- * Waits until the quorum has a leader, but not longer than `controllerWaitMsMax`. Kafka's brokers wait too, and some
- * clients, such as kafkajs and librdkafka, report the error NOT_CONTROLLER instead of sending the request again.
+ * Waits until the quorum has a leader, but not longer than `controllerWaitMsMax`. Kafka's brokers wait too. Without the
+ * wait, clients such as kafkajs and librdkafka would report NOT_CONTROLLER and would not retry.
  */
 async function waitForController({ clock, metadata, context }: KafkaCall): Promise<void> {
   const deadlineAtMs = clock.monotonicMs() + controllerWaitMsMax;
@@ -181,17 +179,17 @@ export function handle<Request extends Fields, Response extends Fields>(
 }
 
 /**
- * Returns the context of a request, with a deadline after `timeoutMs`. If a Kafka client sends a timeout of 0 or less,
- * the request has no deadline, and the client gets the response after the change.
+ * Returns the context of a request, with a deadline after `timeoutMs`. A timeout of 0 or less means no deadline: the
+ * client gets the response when the change is complete.
  */
 export function contextWithin({ clock, context }: KafkaCall, timeoutMs: number): RequestContext {
   return timeoutMs > 0 ? { ...context, deadlineAtMs: clock.monotonicMs() + timeoutMs } : context;
 }
 
-/** Maximum number of changes of one request that the broker sends to the controller at the same time. */
+/** For one request, the broker sends at most this number of changes to the controller at the same time. */
 const changesAtOnceMax = 100;
 
-/** Calls `change` for each item, for a limited number of items at the same time. Returns the results in order. */
+/** Calls `change` for each item, with limited concurrency. Returns the results in order. */
 export async function changeEach<Item, Value>(
   items: readonly Item[],
   change: (item: Item) => Promise<Value>,

@@ -28,16 +28,13 @@ interface SaslReply {
 
 interface LoginOptions {
   readonly incoming: Pick<IncomingStream, 'identity' | 'peer'>;
-  /** Checks passwords and tokens. Undefined in simulations, which have no logins. */
+  /** Checks passwords and tokens. Simulations have no logins and leave this field undefined. */
   readonly logins: Logins | undefined;
   /**
-   * Counts the connection as a connection of the user. Returns an error message if the user has too many connections.
+   * Adds this connection to the user's connection count. Returns an error message if the user has too many connections.
    */
   readonly connectAs: (identity: Identity) => string | undefined;
-  /**
-   * This function is called when the connection must end, because the login has failed, the password has changed, or
-   * the token has expired.
-   */
+  /** Called when the connection must end: after a failed login, a password change, or the expiry of the token. */
   readonly onInvalid: () => void;
 }
 
@@ -76,8 +73,8 @@ export class ConnectionLogin {
   }
 
   /**
-   * Returns the next message for the client, or the reason why the login has failed. The reason is undefined if the
-   * node cannot check the login now, for example because the node is starting or stopping.
+   * Returns the next message for the client, or the reason why the login has failed. If the node cannot check the login
+   * now, for example during startup or shutdown, the reason is undefined.
    */
   async continue(ownedMessage: Uint8Array): Promise<Result<SaslReply, string | undefined>> {
     const message = Buffer.from(ownedMessage).toString();
@@ -148,8 +145,8 @@ function isFinal({ error }: ApiProblem): boolean {
 }
 
 /**
- * Returns the error message for a failed login, without the advice that the gRPC API gives after a wrong password.
- * Returns undefined if the node could not check the password.
+ * Returns the error message for a failed login. Unlike in the gRPC API, the message for a wrong password contains no
+ * advice. Returns undefined if the node could not check the password.
  */
 function reasonOf(problem: ApiProblem): string | undefined {
   if (isFinal(problem)) return 'the user name or the password is wrong';

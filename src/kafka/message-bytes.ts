@@ -14,23 +14,26 @@ export class MalformedMessage extends Error {
 }
 
 /**
- * Maximum number of array elements in one message. An array element can need a single byte in the message and a hundred
+ * Maximum number of array elements in one message. An element that takes one byte in the message can take a hundred
  * bytes in memory.
  */
 const elementsMax = 250_000;
 /** Maximum length of a text in the Kafka protocol. */
 const textBytesMax = 2 ** 15 - 1;
 /**
- * V8 calculates the hash of a text with more than 16,383 characters only from its length, so a Map with many such keys
- * needs quadratic time. The limit is lower, because a handler can add a prefix to a key.
+ * If a string has more than 16,383 characters, V8 calculates its hash only from its length. Filling a Map with many
+ * such keys takes quadratic time. This limit is lower than 16,383 because a handler can add a prefix to a key.
  */
 const longTextLength = 16_000;
 const longTextsMax = 100;
-/** Maximum length of a valid name that has a list in a request, such as a topic with its partitions. */
+/**
+ * In a request, a name often comes before a list, such as a topic name before its partitions. This is the maximum valid
+ * length of such a name.
+ */
 const nameLengthMax = 255;
 /**
- * Maximum number of array elements that belong to longer names. A handler can copy or check a name once for each
- * element, so a small request could otherwise need gigabytes.
+ * Maximum number of array elements that belong to names longer than `nameLengthMax`. A handler may copy or check the
+ * name once for each element. Without this limit, a small request could need gigabytes.
  */
 const elementsOfLongNamesMax = 100;
 /** The reader decodes texts up to this length without a TextDecoder, because this is faster. */
@@ -114,7 +117,7 @@ export class MessageReader {
     return this.fail('is a variable-length number with more than 5 bytes');
   }
 
-  /** Returns a part of the message without a copy. */
+  /** Returns a part of the message without copying it. */
   bytes(byteCount: number): Uint8Array {
     const start = this.skip(byteCount);
     return this.#bytes.subarray(start, start + byteCount);
@@ -182,7 +185,7 @@ export class MessageReader {
     return this.#elementCount;
   }
 
-  /** Checks a name to which `elementCount` array elements belong, such as the name of a topic with its partitions. */
+  /** Checks a name that has a list of `elementCount` elements, such as a topic name with its partitions. */
   checkName({ length }: string, elementCount: number): void {
     if (length > nameLengthMax) this.#elementsOfLongNames += elementCount;
     if (this.#elementsOfLongNames > elementsOfLongNamesMax)
@@ -193,7 +196,7 @@ export class MessageReader {
 /** Initial size of the memory for a message, which is sufficient for most messages without records. */
 const firstBytes = 256;
 
-/** Builds an encoded message as a list of parts. `part` adds a byte field without a copy. */
+/** Builds an encoded message as a list of parts. `part` adds a byte field without copying it. */
 export class MessageWriter {
   // `allocUnsafe` takes a small buffer from a pool. This is ten times faster than the allocation of new memory.
   #bytes = Buffer.allocUnsafe(firstBytes);
@@ -273,7 +276,7 @@ export class MessageWriter {
     this.#bytes.set(value, start);
   }
 
-  /** Adds the bytes as a separate part, without a copy. */
+  /** Adds the bytes as a separate part, without copying them. */
   part(value: Uint8Array): void {
     this.#endPart();
     this.#parts.push(value);
@@ -308,8 +311,8 @@ function isAscii(text: string): boolean {
 }
 
 /**
- * Encodes a text, and cuts a text that is longer than the limit of Kafka. Only an error message that repeats a value of
- * the request can be too long.
+ * Encodes a text, and truncates it if it exceeds Kafka's limit. This happens only when an error message quotes a value
+ * from the request.
  */
 function encodeText(text: string): Uint8Array {
   const bytes = textEncoder.encode(text);

@@ -29,10 +29,10 @@ import { findTransactionsTopic } from './transaction-handlers.ts';
 type WantedTopic = NonNullable<RequestOf<typeof metadataApi>['topics']>[number];
 type TopicRow = ResponseOf<typeof metadataApi>['topics'][number];
 
-/** Before this version of Metadata, clients do not know the error for a leader without a Kafka listener. */
+/** Before this version of Metadata, clients do not know the error LISTENER_NOT_FOUND. */
 const listenerNotFoundFrom = 6;
 
-/** Responses of Kafka do not contain the operations on transactional ids. */
+/** Kafka's responses do not list the allowed operations for transactional ids. */
 type ListedResource = Exclude<AclResource, 'transactional-id'>;
 
 /** For each kind of resource, the operations that a response can contain. */
@@ -44,7 +44,7 @@ const operations: Readonly<Record<ListedResource, readonly AclOperation[]>> = {
 /** Operations on the cluster that need no ACL: ClusterAction and IdempotentWrite. */
 const freeClusterOperations = (1 << 9) | (1 << 12);
 
-/** Type of the endpoints of brokers in DescribeCluster. */
+/** The endpoint type that selects brokers in DescribeCluster. */
 const brokerEndpoint = 1;
 const controllerEndpoint = 2;
 
@@ -108,8 +108,8 @@ export const metadataApis: readonly ServedApi[] = [
 ];
 
 /**
- * Returns the metadata of this node. If a requested topic is missing in this metadata, the function reads the latest
- * metadata from the quorum, because another node may have just created the topic.
+ * Returns the metadata of this node. If a requested topic is missing, the function reads the latest metadata from the
+ * quorum. Another node may have just created the topic.
  */
 async function readMetadata(
   call: KafkaCall,
@@ -150,14 +150,14 @@ async function createIfMissing(
   if (problem !== undefined) return refused(problem);
   const created = await createMissingTopics(call.metadata, call.context, image, [name]);
   const topicId = created.ok ? created.value.topicIdsByName.get(name) : undefined;
-  // A producer writes to the new topic immediately, so the response waits for the leaders.
+  // A producer writes to the new topic immediately, so the response waits until its partitions have leaders.
   if (topicId !== undefined) await waitUntilServed(call, call.context, topicId);
   return created;
 }
 
 /**
- * Kafka does not create a topic if the name of another topic differs only in the characters `.` and `_`, because both
- * topics would have the same metrics.
+ * Topic names such as `a.b` and `a_b` would have the same metrics. Kafka therefore rejects a new name if it differs
+ * from an existing name only in `.` and `_`.
  */
 export function findNameProblem({ context }: KafkaCall, image: MetadataImage, name: string): ApiProblem | undefined {
   const normalized = normalizedName(name);
@@ -174,8 +174,8 @@ function normalizedName(name: string): string {
 const normalizedNames = new WeakMap<MetadataImage['topicIdsByName'], ReadonlyMap<string, string>>();
 
 /**
- * Returns the topic names that contain `.` or `_`, by their normalized names. The function stores the result until a
- * topic is created or deleted, because a request can search for many names.
+ * Returns the topic names that contain `.` or `_`, keyed by their normalized names. The function caches the result
+ * until a topic is created or deleted, because a request can search for many names.
  */
 function namesByNormalized(topicIdsByName: MetadataImage['topicIdsByName']): ReadonlyMap<string, string> {
   const known = normalizedNames.get(topicIdsByName);
@@ -235,7 +235,7 @@ function partitionRow(
   };
 }
 
-/** Each broker forwards the requests for the controller, so the response can name any broker as the controller. */
+/** Each broker forwards requests to the controller, so the response can name any broker as the controller. */
 function clusterView(call: KafkaCall, image: MetadataImage, includeFencedBrokers = false) {
   const described = kafkaBrokers(call, image);
   const active = described.filter(({ isFenced }) => !isFenced);

@@ -40,8 +40,8 @@ export const offsetApis: readonly ServedApi[] = [
     const { requireStable } = request;
     if (call.version < groupListFrom) return { ...(await fetchOffsets(call, request, requireStable)), groups: [] };
     const groups = [];
-    // If a request contains the same group several times, the response contains the offsets of this group only once,
-    // because a group can have very many offsets.
+    // A group can have very many offsets, so the response contains each group only once, even if the request repeats
+    // it.
     for (const group of new Map(request.groups.map((one) => [one.groupId, one])).values())
       groups.push(await fetchOffsets(call, group, requireStable));
     return { groups, topics: [] };
@@ -67,8 +67,8 @@ function findTopic(
 }
 
 /**
- * Returns the topic if the client may describe it. For a missing topic, a client without this permission gets the same
- * error as for an existing topic, so the error does not show which topics exist.
+ * Returns the topic if the client may describe it. A client without this permission gets the same error whether or not
+ * the topic exists.
  */
 function findTopicToCommit(call: KafkaCall, image: MetadataImage, topic: TopicSelector): Result<TopicId, number> {
   const found = findTopic(call, image, topic);
@@ -97,7 +97,8 @@ function commitInTransaction(
     const id = parseProducerId(request.producerId);
     const broker = findBroker(call);
     if (!broker.ok) return broker;
-    // If the transactional id is empty, a coordinator on another broker does not check the owner of the producer id.
+    // The broker rejects an empty transactional id. With an empty id, a coordinator on another broker would not check
+    // the owner of the producer id.
     if (!id.ok || request.transactionalId === '')
       return refused({ code: errorCodes['invalid-transaction-state'].code, refusal: undefined });
     const access = { operation: 'write', resource: 'transactional-id', name: request.transactionalId } as const;
@@ -240,8 +241,8 @@ async function fetchOffsets(
 }
 
 /**
- * Returns an error instead of the offset for each partition with an offset in an open transaction. The consumer then
- * repeats its request until the transaction has ended.
+ * Returns an error instead of the offset for each partition that has an offset in an open transaction. The consumer
+ * then repeats its request until the transaction has ended.
  */
 function withUnstable(topic: FetchedTopic, unstable: { has(partition: number): boolean }): FetchedTopic {
   const { code: errorCode } = errorCodes['unstable-offset-commit'];
@@ -284,8 +285,8 @@ function fetchedTopic(
 }
 
 /**
- * Deletes the committed offsets of each topic separately, because the coordinator rejects the deletion for topics that
- * members of the group read.
+ * Deletes the committed offsets of each topic separately. The coordinator rejects a deletion if the group still
+ * consumes the topic.
  */
 async function deleteOffsets(
   call: KafkaCall,

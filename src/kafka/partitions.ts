@@ -13,8 +13,8 @@ import { kafkaErrorCode, kafkaErrors } from './errors.ts';
 import type { KafkaCall } from './handler.ts';
 
 /**
- * A topic of a request, with its partitions. The version of the request decides whether the name or the id of the topic
- * is empty.
+ * A topic of a request, with its partitions. Depending on the request version, either the topic name or the topic id is
+ * empty.
  */
 export interface AskedTopic<Partition> {
   readonly name: string;
@@ -23,8 +23,8 @@ export interface AskedTopic<Partition> {
 }
 
 /**
- * Removes repeated elements, such as partitions that a request contains several times. The function keeps the last
- * element with the same key, as Kafka does for most requests.
+ * Removes repeated elements, such as partitions that a request contains several times. For each key, the function keeps
+ * the last element, as Kafka does for most requests.
  */
 export function lastOfEach<Element>(
   elements: readonly Element[],
@@ -35,8 +35,8 @@ export function lastOfEach<Element>(
 }
 
 /**
- * Keeps the first two elements with the same key. Kafka responds to each repetition in some requests, so a small request
- * can cause a huge response.
+ * Keeps the first two elements for each key. In some APIs, Kafka responds to every duplicate. Without the limit of two,
+ * a small request could cause a huge response.
  */
 export function atMostTwice<Element>(elements: readonly Element[], keyOf: (element: Element) => unknown): Element[] {
   const counts = new Map<unknown, number>();
@@ -49,8 +49,8 @@ export function atMostTwice<Element>(elements: readonly Element[], keyOf: (eleme
 }
 
 /**
- * Merges the entries of a topic that a request contains several times. `field` is the name of the list of partitions.
- * The merged list can contain a partition several times.
+ * If a request contains a topic several times, this function merges its entries. `field` is the name of the list of
+ * partitions. The merged list can contain a partition several times.
  */
 export function mergeTopics<
   Field extends string,
@@ -126,8 +126,8 @@ export async function servePartitions<Partition extends object, Item extends Pic
 }
 
 /**
- * Returns the error for a topic that does not exist, or that the client cannot describe. A client without the
- * permission to describe a topic always gets the same error, so the error does not show whether the topic exists.
+ * Returns the error for a missing or hidden topic. If the client may not describe the topic, it gets the same error
+ * whether or not the topic exists.
  */
 function missingTopicProblem(
   { context }: KafkaCall,
@@ -151,10 +151,7 @@ function findTopicId(
   return id !== undefined && image.topics.has(id) ? id : undefined;
 }
 
-/**
- * Returns the Kafka error code of a partition. The error code for an unknown topic id differs from the error code for
- * an unknown topic name.
- */
+/** Returns the Kafka error code of a partition. An unknown topic id and an unknown topic name have different codes. */
 export function partitionErrorCode({ name }: { readonly name: string }, { problem }: Outcome<unknown>): number {
   if (problem === undefined) return kafkaErrors.none;
   return problem.error === 'unknown-topic' && name === '' ? kafkaErrors.unknownTopicId : kafkaErrorCode(problem.error);

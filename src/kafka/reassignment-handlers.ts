@@ -30,8 +30,8 @@ const paths: FieldPaths = {
 type AskedPartition = RequestOf<typeof alterPartitionReassignmentsApi>['topics'][number]['partitions'][number];
 
 /**
- * Returns a separate result for each partition. If the controller rejects the command for a topic, the broker sends a
- * command for each partition.
+ * Returns a separate result for each partition. If the controller rejects the command for a whole topic, the broker
+ * retries with one command per partition.
  */
 async function alterReassignments(
   call: KafkaCall,
@@ -104,14 +104,14 @@ async function alterTopic(
     const topic = { by: 'name', name, topicId: undefined } as const;
     const command = { type: 'alter-reassignments', topic, partitions: changed, validateOnly: false } as const;
     const made = await metadata.change(context, 'reassignments-altered', { command, requestId: undefined, paths });
-    // This node waits until its metadata contains the change, so that the next request of the client finds the change.
+    // This node waits until its metadata contains the change, so that the client's next request sees it.
     if (made.ok) await metadata.read({ ...context, metadataRevision: made.value.revision }, 'local');
     return made;
   };
   const all = await change(partitions);
   if (all.ok) return problems;
-  // The controller has rejected the command for all partitions, even if only one of them is invalid. The broker
-  // therefore sends a separate command for each partition.
+  // The controller rejects the whole command even if only one partition is invalid. The broker therefore sends a
+  // separate command for each partition.
   const results = partitions.length === 1 ? [all] : await changeEach(partitions, (partition) => change([partition]));
   for (const [at, result] of results.entries())
     if (!result.ok) problems.set(partitions[at]?.partition ?? 0, result.problem);

@@ -1,6 +1,6 @@
 /**
- * Finds the first record with a given timestamp or a later timestamp. A partition returns only the first offset of the
- * batch, but a Kafka client expects the offset of the record.
+ * Finds the first record at or after a given timestamp. A timestamp lookup in a partition returns only the first offset
+ * of the batch, but a Kafka client expects the offset of the record.
  */
 import { findPartitionHandle, type LocalBroker } from '../api/log/requests.ts';
 import type { Offset } from '../base/positions.ts';
@@ -17,8 +17,8 @@ import type { KafkaCall } from './handler.ts';
 const decompressionLimits: DecompressionLimits = { freeBytes: 8 * 1024 * 1024, ratioMax: 1, bytesMax: 8 * 1024 * 1024 };
 
 /**
- * Replaces the first offset of a batch in `found` by the offset of the first record that has the requested timestamp or
- * a later one. If the client did not search for a timestamp, the function returns `found` unchanged.
+ * `found` contains the first offset of a batch. This function replaces it with the offset of the first record at or
+ * after the requested timestamp. If the client did not search for a timestamp, the function returns `found` unchanged.
  */
 export async function findRecordByTime(
   call: KafkaCall,
@@ -42,8 +42,8 @@ export async function findRecordByTime(
 }
 
 /**
- * Returns the batch that contains the offset `from`, or the next batch if compaction has removed this batch. Returns
- * undefined if the partition returns no batch, for example because the batch is not committed yet.
+ * Returns the batch that contains the offset `from`. If compaction has removed that batch, the function returns the
+ * next one. The result is undefined if no batch can be read, for example because the batch is not committed yet.
  */
 export async function readBatch(
   { clock, context, log }: KafkaCall,

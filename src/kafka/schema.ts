@@ -41,12 +41,12 @@ export type FieldType =
 export class Field<Decoded = unknown, Encodable = unknown, Optional extends boolean = boolean> {
   declare readonly decoded: Decoded;
   declare readonly encodable: Encodable;
-  /** True if an object to encode can omit the field. */
+  /** True if the field is optional in an object that is passed to the encoder. */
   declare readonly optional: Optional;
   readonly type: FieldType;
   readonly versions: VersionRange;
   readonly nullableVersions: VersionRange | undefined;
-  /** The value of an omitted field, and of a field that the version of the message does not have. */
+  /** The value to use if the field is omitted, or does not exist in the version of the message. */
   readonly defaultValue: unknown;
   /** Tag of the field; undefined if the field is not a tagged field. */
   readonly tagNumber: number | undefined;
@@ -119,7 +119,7 @@ export const int32 = scalar<number>('int32', 0);
 export const int64 = scalar<number>('int64', 0);
 export const float64 = scalar<number>('float64', 0);
 export const string = scalar<string>('string', '');
-/** A byte field. A decoder returns a part of the message without a copy. */
+/** A byte field. A decoder returns a part of the message without copying it. */
 export const bytes = scalar<Uint8Array>('bytes', new Uint8Array(0));
 export const topicUuid = uuid<TopicId>();
 export const directoryUuid = uuid<DirectoryId>();

@@ -278,7 +278,7 @@ async function alterUsers(
   return { results: names.map((user, at) => ({ user, ...userErrorFields(user, results[at] ?? ok(undefined)) })) };
 }
 
-/** Only users can have quotas. As in Kafka, an empty user name stands for the default of all users. */
+/** Only users can have quotas. As in Kafka, an empty user name stands for the default quota. */
 const quotaEntity = 'user';
 const quotaKeys = {
   producer_byte_rate: 'produceBytesPerSecond',
@@ -287,8 +287,8 @@ const quotaKeys = {
 type QuotaKey = keyof typeof quotaKeys;
 
 /**
- * Match types in a filter for quotas: 0 selects one user by name, 1 selects the default of all users, and 2 selects all
- * users and the default.
+ * Match types in a filter for quotas: 0 selects one user by name, 1 selects the default quota, and 2 selects all users
+ * and the default.
  */
 const exactMatch = 0;
 const defaultMatch = 1;
@@ -377,7 +377,8 @@ export const loginApis: readonly ServedApi[] = [
         authBytes: Buffer.from(reply.value.message),
         sessionLifetimeMs: lifetimeMsOf(reply.value.login),
       };
-    // Kafka clients do not retry a login after an error response, but they retry after the connection was closed.
+    // Kafka clients do not retry a login after an error response, but they do retry if the broker closes the
+    // connection.
     if (reply.problem === undefined) return 'close';
     return {
       errorCode: securityErrors.saslAuthenticationFailed,

@@ -32,10 +32,7 @@ import {
 import { lastOfEach, partitionErrorCode, servePartitions } from './partitions.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
-/**
- * With this number, a client requests the default value of the cluster. In DeleteRecords, this number means the high
- * watermark.
- */
+/** A client sends -1 to request the cluster's default value. In DeleteRecords, -1 means the high watermark. */
 const notChosen = -1;
 
 /** Names of the fields in Kafka messages, for errors. */
@@ -185,7 +182,7 @@ async function createPartitions(
       if (!assignments.ok) return assignments;
       const current = findTopicByName(image.value, name);
       const added = count - (current?.partitions.length ?? 0);
-      // UpdateTopic accepts a request with the current number of partitions, but Kafka rejects such a request.
+      // UpdateTopic accepts a request that leaves the number of partitions unchanged, but Kafka rejects it.
       if (current !== undefined && added === 0)
         return refused({ error: 'invalid-partitions', message: `topic ${name} already has ${count} partitions` });
       if (current !== undefined && added > 0 && asked !== null && asked.length !== added)
@@ -219,8 +216,7 @@ async function createPartitions(
 }
 
 /**
- * Until version 5 of DeleteTopics, the client sends topic names. From version 6 of DeleteTopics on, the client sends
- * topic names or topic ids.
+ * Up to version 5 of DeleteTopics, the client sends topic names. In later versions, it sends topic names or topic ids.
  */
 async function deleteTopics(
   call: KafkaCall,
@@ -253,8 +249,8 @@ async function deleteTopics(
       } as const;
       const made = await call.metadata.change(context, 'topic-deleted', { command, requestId: undefined, paths });
       if (!made.ok) return made;
-      // This node waits until its metadata does not contain the topic anymore, so that later requests on this
-      // connection do not find the topic.
+      // This node waits until its metadata contains the deletion. Later requests on this connection must not find the
+      // topic.
       await call.metadata.read({ ...context, metadataRevision: made.value.revision }, 'local');
       return ok(made.value.answer);
     },
@@ -283,8 +279,8 @@ async function handleDeleteRecords(
     return { ...topic, partitions: lastOfEach(topic.partitions, ({ partitionIndex }) => partitionIndex) };
   });
   const known = call.metadata.find();
-  // Only topics that the client may describe get the error for compacted topics. Otherwise, this error would show that
-  // a hidden topic exists.
+  // A client gets the error for a compacted topic only if it may describe the topic. Otherwise, the error would show
+  // that a hidden topic exists.
   const image = known.ok ? visibleTo(call.context.identity, known.value.image) : undefined;
   const refusals = new Map(topics.map(({ name }) => [name, image && deletionErrorCode(image, name)]));
   const outcomeOf = await servePartitions(call, {
@@ -445,7 +441,7 @@ function topicsToElect({ topics }: MetadataImage, election: Election) {
   return found.filter(({ partitions }) => partitions.length > 0);
 }
 
-/** Elects leaders, and returns the reason for each partition that has no new leader. */
+/** Elects leaders, and returns an error for each partition whose election failed. */
 async function elect(
   { metadata }: KafkaCall,
   context: RequestContext,

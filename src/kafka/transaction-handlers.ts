@@ -123,7 +123,7 @@ type CommandResult<Answer> = Result<Answer, TransactionOutcomes | Denied>;
 
 /**
  * Sends a command to the coordinator. If the coordinator replies that the producer needs a new producer id, the broker
- * sends the command again with such an id.
+ * sends the command again with a new id.
  */
 async function withProducerId<Answer>(
   call: KafkaCall,
@@ -191,7 +191,10 @@ interface Denied {
   readonly type: 'denied';
 }
 
-/** All requests for a transactional id use this function, so it checks the permission of the client for the id. */
+/**
+ * This function checks the client's permission for the transactional id, because all requests with a transactional id
+ * use this function.
+ */
 async function callCoordinator<Type extends TransactionAnswer['type']>(
   call: KafkaCall,
   transactionalId: string,
@@ -335,8 +338,8 @@ function topicsOf(image: MetadataImage, { partitions }: TransactionalProducer): 
     const name = nameInKafka(topicName(image, topicId));
     byTopic.set(name, [...(byTopic.get(name) ?? []), partition]);
   }
-  // The response does not contain topics with an empty name. These topics were deleted, or the client has no permission
-  // to describe them.
+  // A name is empty if the topic was deleted, or if the client has no permission to describe it. The response omits
+  // these topics.
   return Array.from(byTopic, ([topic, numbers]) => ({ topic, partitions: numbers })).filter(
     ({ topic }) => topic !== '',
   );

@@ -4,8 +4,8 @@
  *
  * Paths are relative to the root, with `/` between names.
  *
- * After a failed `sync`, only data that was durable before this `sync` is reliable: the kernel may have dropped
- * unwritten pages, so a second `sync` can succeed although data was lost.
+ * After a failed `sync`, only the data that was already durable is reliable. The kernel may have dropped unwritten
+ * pages, so a second `sync` can succeed although data was lost.
  */
 import { assert, FaultError } from '../base/assert.ts';
 
@@ -33,21 +33,24 @@ export interface Disk {
   openFile(path: string, mode: 'create' | 'existing' | 'create-or-existing'): Promise<DiskFile>;
   /** Returns the sorted names of files and folders. */
   list(folder: string): Promise<readonly string[]>;
-  /** The folder is durable after `syncFolder` of every folder above it. */
+  /** The folder is durable after `syncFolder` has run on every folder above it. */
   makeFolder(folder: string): Promise<void>;
-  /** Atomically replaces an existing file `to`. The change is durable after `syncFolder` of both parent folders. */
+  /**
+   * If the file `to` exists, it is replaced atomically. The change is durable after `syncFolder` has run on both parent
+   * folders.
+   */
   rename(from: string, to: string): Promise<void>;
   /** A process that opened the file before its removal can still read and write it. */
   removeFile(path: string): Promise<void>;
   /** Fails with `not-empty` if the folder is not empty. */
   removeFolder(folder: string): Promise<void>;
-  /** Makes created, renamed and deleted entries of `folder` durable. */
+  /** Makes the changes to the entries of `folder` durable: creations, renames and deletions. */
   syncFolder(folder: string): Promise<void>;
   freeBytes(): Promise<number>;
   /**
    * Returns an id that changes with every boot of the machine, or undefined if the system has no such id. Until the
-   * next boot, a new process finds all data that other processes have written, even without a sync. Exception: after a
-   * failed sync, some of this data may be missing.
+   * next boot, a new process can read all data that other processes have written, even unsynced data. Exception: after
+   * a failed sync, some of this data may be missing.
    */
   bootId(): Promise<string | undefined>;
   /** Locks the folder until the returned function is called or the process ends. */

@@ -25,8 +25,8 @@ const reasonsMax = 100;
 const otherReasons = '';
 
 /**
- * Limits the warnings that clients can cause: the log gets at most one warning per minute for each reason. If there are
- * more than `reasonsMax` reasons in a minute, the further reasons together get one warning.
+ * Limits the warnings that clients can cause: the log gets at most one warning per minute for each reason. After
+ * `reasonsMax` different reasons in one minute, all further reasons share one warning.
  */
 export class LimitedWarnings {
   readonly #eventLog: EventLog;
@@ -40,7 +40,7 @@ export class LimitedWarnings {
 
   /**
    * `wanted` is the reason of the warning. The reason must not contain text from clients that have not logged in.
-   * Otherwise, a client could send many different texts, and the log would omit other warnings.
+   * Otherwise, a client could send many different texts, and the limit would suppress other warnings.
    */
   emit(wanted: string, sentence: string, facts: Facts): void {
     const nowMs = this.#nowMs();

@@ -1,8 +1,8 @@
 /**
  * The interface to an ordered map on disk.
  *
- * Keys are printable ASCII, so strings and bytes have the same order. Numbers in keys are padded with zeros to a fixed
- * width, so that keys have the order of their numbers.
+ * Keys are printable ASCII, so they sort in the same order as strings and as bytes. Numbers in keys are padded with
+ * zeros to a fixed width, so that the keys sort in numeric order.
  *
  * *Do not trust the store*: if the disk is damaged, a record may be missing although later records exist, and a read
  * may return a wrong value without an error. Callers must verify important values with their own checksums and sequence
@@ -17,7 +17,10 @@ export function assertStoreKey(key: string): void {
   assert(printableAscii.test(key), 'a key must be printable ASCII and not empty', () => ({ key }));
 }
 
-/** The files of the store are damaged. Any other `FaultError` of the store can be temporary, such as a full disk. */
+/**
+ * The files of the store are damaged. Any other `FaultError` of the store can have a temporary cause, such as a full
+ * disk.
+ */
 export class StoreDamageError extends FaultError {}
 
 export type KeyValueWrite =
@@ -35,8 +38,8 @@ export interface KeyValueStore {
   get(key: string): Promise<Uint8Array | undefined>;
   range(range: KeyRange): Promise<readonly (readonly [key: string, value: Uint8Array])[]>;
   /**
-   * Writes either all entries or no entry, in the given order, even if the power fails. With `sync`, this batch and all
-   * earlier batches are durable when the promise resolves. After `batch` has rejected with a FaultError, the store
+   * Writes the entries in the given order. The batch is atomic, even if the power fails. With `sync`, this batch and
+   * all earlier batches are durable when the promise resolves. After `batch` has rejected with a FaultError, the store
    * accepts no more writes.
    */
   batch(writes: readonly KeyValueWrite[], options: { readonly sync: boolean }): Promise<void>;

@@ -13,7 +13,7 @@ export interface PasswordHash {
   digest(hash: HashName, bytes: Uint8Array): Uint8Array;
   /** HMAC (RFC 2104). */
   authenticate(hash: HashName, key: Uint8Array, bytes: Uint8Array): Uint8Array;
-  /** PBKDF2 (RFC 8018). The function needs milliseconds of processor time. */
+  /** PBKDF2 (RFC 8018). One call takes milliseconds of CPU time. */
   derive(hash: HashName, password: PasswordToHash): Promise<Uint8Array>;
   /** The duration of the comparison does not depend on the bytes. */
   isEqual(one: Uint8Array, other: Uint8Array): boolean;

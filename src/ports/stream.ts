@@ -7,9 +7,8 @@
  * allowed size. Without positive credit, the sender must wait for `onCredit`. The receiver returns credit when it
  * releases received bytes, so a slow reader uses no more memory than its window.
  *
- * Ownership: the bytes of a sent message belong to the stream. The sender must not change these bytes before it has
- * received a reply to the message. The bytes of a received message belong to the handler, which may keep or change
- * them.
+ * Ownership: the bytes of a sent message belong to the stream. The sender must not change these bytes until the reply
+ * to the message arrives. The bytes of a received message belong to the handler, which may keep or change them.
  */
 import type { Identity } from '../base/identity.ts';
 import { statusOf, type Status } from '../base/status.ts';
@@ -25,7 +24,7 @@ export interface StreamHandlers {
   onMessage(ownedMessage: Uint8Array): void;
   /** The credit is positive again, so the handler can send more messages. */
   onCredit(): void;
-  /** The client has called `end` and sends no more messages. Only the handlers on the server get this call. */
+  /** The client has called `end` and sends no more messages. `onEnd` is called only on the server. */
   onEnd(): void;
   /** The stream calls `onClose` exactly once, after all other handlers. */
   onClose(status: Status): void;
@@ -46,8 +45,8 @@ interface SharedHalf {
 export interface OpenedStream extends SharedHalf {
   end(): void;
   /**
-   * Cancels the stream: the handlers of the client and of the server get `onClose` with `cancelled`. If the status from
-   * the server has already arrived at the client, all handlers get this status instead.
+   * Cancels the stream: the handlers of the client and of the server get `onClose` with `cancelled`. If the client has
+   * already received a status from the server, the handlers get that status instead.
    */
   reset(): void;
 }
@@ -58,9 +57,10 @@ export interface AcceptedStream extends SharedHalf {
   /** Delivers all sent messages, and then closes the stream. */
   close(status: Status): void;
   /**
-   * Lowers the maximum size of received messages for a client that has not logged in; `Infinity` removes this limit. The
-   * stream closes as soon as the length of a larger message arrives. Only streams that store incomplete frames
-   * (`listenFrames`) have this method, so the handler must also check the size of complete messages.
+   * Lowers the maximum size of received messages for a client that has not logged in; `Infinity` removes this limit.
+   * The stream closes as soon as a length prefix announces a larger message. This method exists only on streams that
+   * buffer incomplete frames (`listenFrames`). Other streams have no such limit, so the handler must also check the
+   * size of complete messages.
    */
   setLoginBytesMax?(bytesMax: number): void;
 }
@@ -90,9 +90,9 @@ export interface IncomingStream {
   readonly peer: string;
   /** The verified identity of the client; undefined if the listener has no TLS. */
   readonly identity: Identity | undefined;
-  /** Host and port to which the client connected, in the form that the client used. */
+  /** Host and port to which the client connected, as the client wrote them. */
   readonly authority: string;
-  /** Remaining milliseconds until the deadline of the caller; undefined without a deadline. */
+  /** Remaining milliseconds until the deadline of the caller; undefined if the call has no deadline. */
   readonly deadlineMs: number | undefined;
 }
 
@@ -103,7 +103,7 @@ export interface ListenOptions {
   readonly endpoint: string;
   /** The keys have the form `package.Service/Method`. Calls of other methods fail with `unimplemented`. */
   readonly methods: ReadonlyMap<string, StreamAcceptor>;
-  /** True if the listener closes TLS connections of clients that are not nodes of the cluster. */
+  /** If true, the listener closes TLS connections from clients that are not nodes of the cluster. */
   readonly isForNodes?: boolean;
 }
 
@@ -117,7 +117,10 @@ export interface FrameListenOptions {
 export interface Listener {
   /** Endpoint of the listener, with the port that it uses. */
   readonly endpoint: string;
-  /** The promise resolves when all open streams have ended. After `graceMs`, the listener resets the open streams. */
+  /**
+   * The promise resolves when all open streams have ended. After `graceMs`, the listener resets the streams that are
+   * still open.
+   */
   close(graceMs: number): Promise<void>;
 }
 
@@ -127,9 +130,9 @@ export interface Network {
   /** The promise rejects with a FaultError if the listener cannot use the endpoint. */
   listen(options: ListenOptions): Promise<Listener>;
   /**
-   * Listens for protocols on plain TCP whose messages begin with their length, such as the Kafka protocol. Each
-   * connection is one stream, and each message of the stream is one frame without the length field of 4 bytes. The
-   * client does not get the status with which the server closes a connection.
+   * Listens on plain TCP for a protocol with length-prefixed messages, such as the Kafka protocol. Each connection is
+   * one stream, and each message of the stream is one frame without its 4-byte length prefix. When the server closes a
+   * connection, the status is not sent to the client.
    */
   listenFrames(options: FrameListenOptions): Promise<Listener>;
 }
@@ -149,13 +152,13 @@ export interface StreamLimits {
 
 export const streamLimitsDefault: StreamLimits = { messageBytesMax: 8 * 1024 * 1024, windowBytes: 1024 * 1024 };
 
-/** The status of a stream that ends because of a message above `messageBytesMax`. */
+/** The status of a stream that ends because a message is larger than `messageBytesMax`. */
 export function messageTooLarge(bytes: number, messageBytesMax: number): Status {
   return statusOf('resource-exhausted', `a message of ${bytes} bytes exceeds the limit of ${messageBytesMax}`);
 }
 
 /**
- * Closes a stream whose call is rejected. If more messages arrive, the returned handlers drop them, and return their
+ * Closes a stream whose call is rejected. If more messages arrive, the returned handlers drop them and release their
  * flow-control credit.
  */
 export function refuseStream(stream: AcceptedStream, status: Status): StreamHandlers {

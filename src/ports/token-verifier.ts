@@ -5,7 +5,7 @@ import type { Result } from '../base/result.ts';
 
 export interface VerifiedToken {
   readonly user: string;
-  /** Returns false after the token has expired, or after the issuer has withdrawn the key of the token. */
+  /** Returns false after the token has expired, or after the issuer has withdrawn the key that signed the token. */
   isValid(): boolean;
   /** Returns the time until the token expires. */
   remainingMs(): number;

@@ -42,10 +42,13 @@ export function callUnary(
   });
 }
 
-/** Abort reason of the signal `closed`. The default reason, an Error with a stack trace, takes too long to create. */
+/**
+ * The reason with which the signal `closed` aborts. The default reason is an Error with a stack trace, which takes too
+ * long to create.
+ */
 const callClosed = 'the call is closed';
 
-/** The signal `closed` aborts when the stream closes, because the caller no longer waits. */
+/** The signal `closed` aborts when the stream closes. It tells the handler that the caller no longer waits. */
 export interface UnaryCall {
   readonly incoming: IncomingStream;
   readonly closed: AbortSignal;

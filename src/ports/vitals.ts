@@ -7,6 +7,6 @@ export interface Vitals {
   readonly disk: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
   /** Longest delay of a timer within the last minute. */
   readonly eventLoopDelayMsMax: number;
-  /** Largest change of the wall clock within the last minute; negative if the clock was set back. */
+  /** Largest jump of the wall clock within the last minute; negative if the clock was set back. */
   readonly clockSetMs: number;
 }

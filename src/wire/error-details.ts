@@ -1,7 +1,7 @@
 /**
- * Encodes and decodes `google.rpc.Status`, the typed details of a failed call, which tools such as grpcurl print.
- * ErrorInfo contains the stable reason for programs, RetryInfo the delay before a retry, and BadRequest the invalid
- * fields.
+ * Encodes and decodes `google.rpc.Status`, the typed details of a failed call. Tools such as grpcurl print these
+ * details. ErrorInfo contains a stable reason that programs can check. RetryInfo contains the delay before a retry, and
+ * BadRequest lists the invalid fields.
  */
 import { errorCodes, type ErrorName } from '../base/errors.ts';
 import type { Result } from '../base/result.ts';

@@ -1,6 +1,6 @@
 /**
- * Converts protobuf messages into values and back. Generated code and converters throw errors on invalid data, and
- * `decodeMessage` converts them into a `Result`, so other folders do not have to catch errors.
+ * Converts protobuf messages into values and back. Generated code and converters throw errors on invalid data.
+ * `decodeMessage` turns these errors into a `Result`, so code in other folders does not have to catch them.
  */
 import { ok, refused, type OutOfRange, type Result } from '../base/result.ts';
 import { quoted, shortened } from '../base/status.ts';
@@ -45,7 +45,9 @@ export function messageCodec<Properties, Wire, Value>(
   };
 }
 
-/** Counts the fields while the generated code reads them. A check after the decoding could not limit its cost. */
+/**
+ * Counts the fields while the generated code reads them. A check after decoding could not limit the cost of decoding.
+ */
 function withFieldLimit<Wire>(type: MessageType<Wire>, fieldsMax: number): MessageType<Wire> {
   return {
     decode(bytes) {
@@ -165,7 +167,7 @@ interface EmptyMessageType {
   decode(bytes: Uint8Array): unknown;
 }
 
-/** Rejects invalid bytes, and ignores unknown fields of newer clients. */
+/** Rejects invalid bytes, and ignores unknown fields from newer clients. */
 export function emptyMessageCodec(type: EmptyMessageType): Codec<undefined> {
   return messageCodec(
     type,

@@ -1,5 +1,5 @@
 /**
- * Reads the compiled descriptors of the API for server reflection, with the field numbers of
+ * Reads the compiled descriptors of the API for server reflection. The code uses the field numbers from
  * `google/protobuf/descriptor.proto`. Reflection must return the original bytes, because a descriptor loses comments
  * and options when it is decoded and encoded again.
  */
@@ -31,8 +31,8 @@ const fileTag = 10;
 const sourceInfoField = 9;
 
 /**
- * Omits the comments and their positions, which are most of the bytes. Without the comments, other code can decode the
- * descriptors in a third of the time.
+ * Omits the comments and their positions. They make up most of the bytes. Without the comments, other code can decode
+ * the descriptors in a third of the time.
  */
 export function withoutComments(descriptorSet: Uint8Array): Uint8Array {
   const smaller = Writer.create();
@@ -103,7 +103,7 @@ class Names {
     }
   }
 
-  /** The full name of an enum value contains the scope of its enum, but not the name of the enum. */
+  /** The full name of an enum value contains the scope in which the enum is declared, but not the name of the enum. */
   addEnum(scope: string, bytes: Uint8Array): void {
     this.symbols.push(nameIn(scope, bytes));
     for (const field of fieldsOf(bytes)) if (field.number === 2) this.symbols.push(nameIn(scope, field.bytes));

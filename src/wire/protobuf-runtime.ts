@@ -1,9 +1,10 @@
 /**
- * Configures protobufjs for the generated code, which must import this file instead of protobufjs. Without `Long`,
+ * Configures protobufjs for the generated code. That code must import this file instead of protobufjs. Without `Long`,
  * protobufjs rounds integers above 2^53, so the converters check every integer.
  *
- * When the generated code sets a field of a oneof, the function `keepOnly` deletes the other fields that exist. The
- * original function of protobufjs also deletes absent fields, which took 5 % of the CPU time of a busy voter.
+ * When the generated code sets a field of a oneof, the other fields must be deleted. The function `keepOnly` deletes a
+ * field only if it is set. The original function of protobufjs deletes all of them, which took 5 % of the CPU time of a
+ * busy voter.
  */
 import protobuf from 'protobufjs/minimal.js';
 

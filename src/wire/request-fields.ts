@@ -82,7 +82,7 @@ export function pageTokenOf(key: string): string {
 /** Returns the key that the token contains, or undefined if the token is invalid. */
 export function findRowOf(pageToken: string): string | undefined {
   const key = Buffer.from(pageToken.slice(1), 'base64url').toString();
-  // A valid token is equal to the encoding of its key.
+  // The token is valid only if encoding its key gives the same token again.
   return pageTokenOf(key) === pageToken ? key : undefined;
 }
 

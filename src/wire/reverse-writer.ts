@@ -1,5 +1,5 @@
 /**
- * Writes a protobuf message from its end to its beginning, so that the length of an inner message is known when its
+ * Writes a protobuf message from its end to its beginning. The length of an inner message is therefore known before its
  * header is written. The caller must write the fields in reverse order. The last `followingBytes` bytes of the message
  * are not copied: the caller sends them after the written bytes.
  */
@@ -44,8 +44,8 @@ export class ReverseWriter {
   }
 
   /**
-   * Ends a field that contains an inner message. The inner message consists of all bytes that were written since the
-   * writer had the length `lengthBefore`.
+   * Ends a field that contains an inner message. `lengthBefore` is the value that `length` had before the inner message
+   * was written.
    */
   close(field: number, lengthBefore: number): void {
     this.#varint(this.length - lengthBefore);

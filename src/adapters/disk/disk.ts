@@ -87,8 +87,8 @@ export class NodeDisk implements Disk {
   }
 
   /**
-   * Syncs the folders above the root folder if `makeFolder` has created the root folder. Callers cannot sync these
-   * folders, because the interface `Disk` has no paths for them.
+   * If `makeFolder` has created the root folder, this method syncs the parent folders. Callers cannot sync the parents,
+   * because the interface `Disk` has no paths for them.
    */
   async #syncAboveRoot(made: string): Promise<void> {
     for (let folder = this.#absolute(''); folder.length >= made.length; folder = dirname(folder))

@@ -1,5 +1,5 @@
 /**
- * An open file of `NodeDisk`, and the conversion of a system error into a DiskError.
+ * Implements an open file of `NodeDisk`, and converts system errors to DiskErrors.
  */
 import { assert } from '../../base/assert.ts';
 import { DiskError, type DiskFile, type DiskProblem } from '../../ports/disk.ts';
@@ -15,7 +15,7 @@ const problems: Readonly<Record<string, DiskProblem>> = {
   EBADF: 'closed',
 };
 
-/** Converts a system error of `call` to a DiskError, whose `cause` is the system error. */
+/** If `call` fails with a system error, wraps that error in a DiskError as its `cause`. */
 export async function withDiskErrors<Value>(
   facts: { readonly operation: string; readonly path: string },
   call: () => Promise<Value>,
@@ -41,8 +41,8 @@ export class NodeDiskFile implements DiskFile {
   readonly #descriptor: number;
   readonly #functions: DiskFunctions;
   /**
-   * Second descriptor of this file, with which `writeDurably` writes and syncs in one operation. The promise resolves
-   * to undefined if the system cannot write and sync in one operation.
+   * Second descriptor of this file. `writeDurably` uses it to write and sync in one operation. The promise resolves to
+   * undefined if the system has no such operation.
    */
   #durable: Promise<number | undefined> | undefined;
   #isOpen = true;

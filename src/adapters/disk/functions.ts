@@ -28,9 +28,11 @@ export interface DiskFunctions {
   syncData(descriptor: number): Promise<void>;
   /** Makes the data and all metadata of a file or folder durable. */
   sync(descriptor: number): Promise<void>;
-  /** Resolves to the free space for processes without root permissions. */
+  /** Resolves to the free space that a process without root permissions can use. */
   freeBytes(path: string): Promise<number>;
-  /** Resolves to an id that changes with every boot of the machine, or to undefined if the system has no such id. */
+  /**
+   * Resolves to an id that changes with every boot of the machine. Resolves to undefined if the system has no boot id.
+   */
   bootId(): Promise<string | undefined>;
   list(path: string): Promise<readonly string[]>;
   /** Resolves to the topmost folder that was created, or to undefined if all folders existed. */

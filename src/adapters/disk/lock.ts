@@ -1,8 +1,8 @@
 /**
  * Locks a folder for one owner at a time. The owner listens on a Unix socket in the folder. The kernel closes this
  * socket when the process ends, so a crash releases the lock. Each process first listens on its own socket, and then
- * checks the sockets of other processes. Two processes therefore never hold the lock at the same time. If two processes
- * start at the same time, both can get the error `locked`. The lock does not work between machines that share a folder.
+ * checks the sockets of other processes. Because of this order, two processes never hold the lock at the same time. If
+ * they start together, both can get the error `locked`. The lock does not work between machines that share a folder.
  */
 import { randomBytes } from 'node:crypto';
 import { constants, promises as fs } from 'node:fs';
@@ -19,7 +19,8 @@ export function isLockName(name: string): boolean {
 
 /** Resolves to the function that releases the lock. Rejects with a system error, or with the DiskError `locked`. */
 export async function lockFolderOfDisk(path: string, absolutePath: string): Promise<() => Promise<void>> {
-  // The lock uses a file descriptor, because the garbage collector would close an unused FileHandle.
+  // The lock uses a plain file descriptor instead of a FileHandle, because the garbage collector would close an unused
+  // FileHandle.
   const descriptor = await nodeDiskFunctions.open(absolutePath, constants.O_RDONLY | constants.O_DIRECTORY);
   const name = `.lock-${randomBytes(16).toString('hex')}`;
   // The path of a Unix socket can have only about 100 bytes, so the lock uses a short path through `/proc` if possible.
@@ -67,8 +68,8 @@ function listen(address: string): Promise<net.Server> {
 }
 
 /**
- * Returns false only if no process listens on the socket. After an error such as a missing permission, the function
- * returns true, because the socket may belong to a process of another user.
+ * Returns false only if no process listens on the socket. If the check fails for another reason, such as a missing
+ * permission, the function returns true. The socket may belong to a process of another user.
  */
 function isOwned(address: string): Promise<boolean> {
   return new Promise((resolve) => {

@@ -1,7 +1,7 @@
 /**
- * The server side of a stream: an interceptor of grpc-js that handles the whole call, and limits its memory and time.
- * Normal handlers of grpc-js read 16 messages ahead, even if the flow-control window is full. These messages can use up
- * to 128 MiB of memory.
+ * The server side of a stream: an interceptor of grpc-js that handles the whole call. It also limits the memory and the
+ * duration of the call. A normal grpc-js handler would read 16 messages ahead, even if the flow-control window is full.
+ * These messages could use up to 128 MiB of memory.
  */
 import { constants, type ServerHttp2Stream } from 'node:http2';
 import { Metadata, ServerInterceptingCall } from '@grpc/grpc-js';
@@ -53,9 +53,9 @@ export interface AcceptedStreamOptions {
 }
 
 /**
- * A client cancels a call at its deadline. The server measures the timeout from the arrival of the call, so the
- * cancellation can arrive shortly before the deadline of the server. If a call is cancelled within this time before the
- * deadline of the server, the server therefore reports `deadline-exceeded`.
+ * A client cancels a call at its deadline. The deadline on the server is slightly later, because the server starts its
+ * timer when the call arrives. If a cancellation arrives within this time before the server's deadline, the server
+ * reports `deadline-exceeded`.
  */
 const deadlineSlackMsMax = 1000;
 
@@ -70,7 +70,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
   readonly #outflow: SendWindow;
   readonly #inflow: ReceiveWindow;
   readonly #receivedBytes: ReceivedBytes;
-  /** The HTTP/2 stream below the call; undefined if this version of grpc-js does not expose it. */
+  /** The HTTP/2 stream that carries the call. It is undefined if this version of grpc-js does not expose it. */
   readonly #http2Stream: ServerHttp2Stream | undefined;
   /** Address of the client. The stream stores the address, because a closed socket has no address. */
   readonly #peer: string;
@@ -146,7 +146,8 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
       call.sendMessage(Buffer.concat(borrowedParts), () => this.#written(bytes));
       return;
     }
-    // The code below writes the message without grpc-js, so it must send the headers before the first message.
+    // The code below writes the message without grpc-js, so the headers must be sent explicitly before the first
+    // message.
     if (!this.#hasSent) call.sendMetadata(new Metadata());
     const { pieces, blocks } = frameBlocks.copy(borrowedParts);
     writePieces(http2Stream, pieces, () => {
@@ -169,7 +170,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     this.#parts.call.sendStatus(toGrpcStatus(status, this.#lateStatus && this.#hasSent));
   }
 
-  /** Closes the stream if a message was incomplete for too long. The listener calls this function regularly. */
+  /** Closes the stream if a message has been incomplete for too long. The listener calls this function regularly. */
   endIfPending(nowMs: number): void {
     const { messageMsMax } = this.#parts.listenerLimits;
     if (!this.#inflow.isReading) this.#receivedBytes.pause(nowMs);
@@ -214,8 +215,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     const remainingMs = Math.max(0, deadlineAtMs - Date.now());
     this.#deadlineAtMs = deadlineAtMs;
     this.#deadlineSlackMs = Math.min(deadlineSlackMsMax, remainingMs / 4);
-    // This timer is necessary, because grpc-js ends a call at its deadline only if the caller has received all sent
-    // data.
+    // This timer is necessary: grpc-js ends a call at its deadline only if the caller has received all sent data.
     this.#setTimer(remainingMs, () => this.#extendDeadline());
   }
 
@@ -255,8 +255,8 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
   }
 
   /**
-   * The reset frees the memory immediately. A caller that uses grpc-js gets the status `resource-exhausted`, because
-   * grpc-js converts the code of the reset to this status.
+   * The reset frees the memory immediately. On the side of the caller, grpc-js converts the error code of the reset to
+   * the status `resource-exhausted`.
    */
   #reset(why: string): void {
     this.#ownEnd ??= statusOf('resource-exhausted', why);

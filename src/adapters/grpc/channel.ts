@@ -1,6 +1,6 @@
 /**
- * A channel on grpc-js. `open` never throws an error: if a stream cannot be opened, its handlers get `onClose` with the
- * reason in the next turn of the event loop.
+ * A channel on grpc-js. `open` never throws an error: if a stream cannot be opened, `onClose` is called with the reason
+ * in the next turn of the event loop.
  */
 import {
   CallCredentials,
@@ -43,8 +43,8 @@ export class GrpcChannel implements Channel {
     const metadata = metadataOf(options.headers);
     let call;
     try {
-      // grpc-js throws an error for an invalid endpoint. The code therefore creates the channel of grpc-js here, where
-      // the handlers of the stream get this error.
+      // grpc-js throws an error for an invalid endpoint. The handlers of the stream must get this error, so the channel
+      // is created here and not in the constructor.
       this.#channel ??= connect(this.endpoint, this.#options);
       call = this.#channel.createCall(`/${method}`, deadlineOf(options), this.endpoint, null, undefined);
     } catch (fault) {
@@ -102,8 +102,8 @@ function connect(endpoint: string, options: GrpcNetworkOptions): GrpcClientChann
 const certificateCheckMs = 1000;
 
 /**
- * Replaces the credentials of grpc-js, which send the host as the TLS server name even if the host is an IP address.
- * RFC 6066 forbids an IP address as the server name, and Node.js 26 rejects it.
+ * Replaces the credentials class of grpc-js. That class sends the host as the TLS server name, even if the host is an
+ * IP address. RFC 6066 forbids an IP address as the server name, and Node.js 26 rejects it.
  */
 class TlsCredentials extends ChannelCredentials {
   readonly #host: string;
@@ -179,9 +179,9 @@ class TlsCredentials extends ChannelCredentials {
   }
 
   /**
-   * Closes the connection if the certificate of the connected node is revoked, or if the operator removes one of the
-   * CAs that were valid at the start of the connection (`ca`). A node sends records and password hashes to other nodes,
-   * so it must not keep a connection to a node that is no longer trusted.
+   * Closes the connection if the certificate of the other node is revoked, or if the operator removes one of the CAs in
+   * `ca`. `ca` contains the CAs that were valid when the connection was opened. Nodes exchange records and password
+   * hashes, so a connection to an untrusted node must not stay open.
    */
   #watchCertificate(socket: TLSSocket, ca: Uint8Array | undefined): void {
     const certificate = socket.getPeerX509Certificate();
@@ -199,7 +199,8 @@ class TlsCredentials extends ChannelCredentials {
 }
 
 /**
- * Minimum time between two calls of the function `token`. All calls of a connection in this time use the same token.
+ * Minimum time between two calls of the function `token`. During this time, all gRPC calls on a connection use the same
+ * token.
  */
 const tokenAgeMsMax = 1000;
 

@@ -25,7 +25,7 @@ interface Connection {
 }
 
 /**
- * After grpc-js has asked the client to close an idle connection, the client must close it within this time. Otherwise,
+ * After grpc-js has asked the client to close an idle connection, the client must do so within this time. Otherwise,
  * the listener closes the connection.
  */
 const closeGraceMs = 2000;
@@ -68,7 +68,7 @@ export class ClientConnections {
     return this.#connections.size;
   }
 
-  /** Resolves to the endpoint with the port that the listener uses. */
+  /** Resolves to the endpoint, which contains the port number that the listener actually uses. */
   listen({ host, port }: HostAndPort): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#server.once('error', (error) => {
@@ -122,8 +122,8 @@ export class ClientConnections {
   }
 
   /**
-   * Returns true if a client at this address can open another connection. If the listener has the maximum number of
-   * connections, the method first closes the connection that was idle for the longest time.
+   * Returns true if a client at this address can open another connection. If the connection limit is reached, the
+   * method first closes the connection that has been idle longest.
    */
   #makeRoomFor(address: string): boolean {
     const free = this.#options.limits.connectionsMax - this.#connections.size;
@@ -180,8 +180,8 @@ export class ClientConnections {
   }
 
   /**
-   * Closes idle connections that grpc-js does not close. Incomplete headers count as a stream in HTTP/2, so grpc-js
-   * never closes the connection of a client that sends headers slowly.
+   * Closes idle connections that grpc-js does not close. In HTTP/2, a stream exists even while its headers are
+   * incomplete. So if a client sends headers slowly, grpc-js never treats the connection as idle.
    */
   closeIdle(): void {
     const idleBeforeMs = performance.now() - this.#options.limits.connectionIdleMsMax - closeGraceMs;

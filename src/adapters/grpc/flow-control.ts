@@ -1,7 +1,7 @@
 /**
- * Flow control of both directions of a stream, and the limits for the memory of all streams of a listener.
- * `ReceiveWindow` requests one message at a time. It requests no more messages while the handler has `windowBytes` or
- * more unprocessed bytes. The HTTP/2 window then stops the sender.
+ * Flow control for both directions of a stream, and the memory limits that a listener applies to all its streams.
+ * `ReceiveWindow` requests one message at a time. It pauses while the handler has at least `windowBytes` unprocessed
+ * bytes. The HTTP/2 window then stops the sender.
  */
 import { assert } from '../../base/assert.ts';
 import type { PeerMemoryBudget } from '../../base/peer-budget.ts';
@@ -12,7 +12,7 @@ export const firstCreditBytes = 128 * 1024;
 
 export class ReceiveWindow {
   readonly #windowBytes: number;
-  /** Requests one message from the transport, which can deliver the message before `#startRead` returns. */
+  /** Requests one message from the transport. The transport can deliver the message before `#startRead` returns. */
   readonly #startRead: () => void;
   #unreleasedBytes = 0;
   #reading = false;
@@ -61,8 +61,8 @@ export class ReceiveWindow {
     }));
     this.#unreleasedBytes -= bytes;
     if (this.#delivering || this.#reading || this.#pullIsDue) return;
-    // The transport may deliver a message to the handler during `pull`. The handler must not get a message while it
-    // calls `released`, so `pull` runs later.
+    // Defers `pull`, because `pull` can deliver a message to the handler. The handler must not get a message while it
+    // is calling `released`.
     this.#pullIsDue = true;
     process.nextTick(() => {
       this.#pullIsDue = false;
@@ -78,7 +78,7 @@ export class ReceiveWindow {
 /**
  * Calculates the send credit of a stream: the number of bytes that the stream can still send. Bytes that the transport
  * has not written yet reduce the credit. A stream can begin with a small credit, which grows when the transport writes
- * bytes. A stream whose receiver reads nothing therefore uses little memory.
+ * bytes. So if the receiver reads nothing, the stream uses little memory.
  */
 export class SendWindow {
   readonly #windowBytes: number;
@@ -140,8 +140,8 @@ export class ReceivedBytes {
   }
 
   /**
-   * Restarts the time limit of an incomplete message, because the caller cannot complete the message while the handler
-   * reads nothing.
+   * Restarts the timeout of an incomplete message. The sender is not at fault: it cannot complete the message while the
+   * handler is not reading.
    */
   pause(nowMs: number): void {
     this.#waitingSinceMs = nowMs;
@@ -176,20 +176,20 @@ interface Unread {
   sinceMs: number;
 }
 
-/** A client counts as stuck if it has received no data for this time, although the listener has sent data. */
+/** A client counts as stuck if it has unread data and has received nothing for this time. */
 const unreadMsMax = 2000;
 
 /**
- * Limits the unread bytes of all streams of a listener together: the bytes that were sent, but that the callers have
- * not received yet. Above `bytesMax`, the listener closes the stream whose caller has received nothing for the longest
- * time, if this caller is stuck (`unreadMsMax`). Above twice `bytesMax`, the listener closes this stream even if the
- * caller is not stuck.
+ * Limits the total of the unread bytes in all streams of a listener. Unread bytes have been sent, but the caller has
+ * not received them yet. If the total exceeds `bytesMax`, the listener selects the stream whose caller has received
+ * nothing for the longest time. It closes this stream if the caller is stuck (`unreadMsMax`). If the total exceeds
+ * twice `bytesMax`, the listener closes this stream even if the caller is not stuck.
  */
 export class UnreadBudget {
   readonly bytesMax: number;
   bytes = 0;
   cutOffCount = 0;
-  /** The stream whose caller has received nothing for the longest time is first. */
+  /** The first entry is the stream whose caller has received nothing for the longest time. */
   readonly #streams = new Map<Closable, Unread>();
 
   constructor(bytesMax: number) {

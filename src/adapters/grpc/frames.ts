@@ -1,7 +1,7 @@
 /**
- * Encodes messages for HTTP/2 streams and TCP connections without new buffers: V8 runs a full garbage collection for
- * every few dozen megabytes of new buffers, and this garbage collection would use most of the CPU time. Each gRPC
- * message has a header of 5 bytes: one byte for compression (0) and four bytes for the length.
+ * Encodes messages for HTTP/2 streams and TCP connections without allocating buffers. V8 runs a full garbage collection
+ * after every few dozen megabytes of new buffers. These collections would use most of the CPU time. Each gRPC message
+ * has a header of 5 bytes: one byte for compression (0) and four bytes for the length.
  */
 import type { Duplex } from 'node:stream';
 import type { OwnedParts } from '../../ports/stream.ts';
@@ -32,8 +32,8 @@ export const lengthPrefix: MessagePrefix = {
   },
 };
 /**
- * If a part of a message has fewer bytes than this, it is copied into a common buffer, because a copy is faster than a
- * system call with more parts.
+ * Message parts below this size are copied into one shared buffer. Copying them is faster than passing them separately
+ * to the system call.
  */
 const looseBytesMin = 2048;
 const blockBytes = 32 * 1024;
@@ -104,8 +104,8 @@ export class FrameBlocks {
   }
 
   /**
-   * Keeps the blocks for the next frames. The caller must call this method only after the blocks were sent or their
-   * stream was closed.
+   * Keeps the blocks for the next frames. The caller must call this method only after the blocks have been sent, or
+   * after their stream has been closed.
    */
   release(blocks: readonly Buffer[]): void {
     for (const block of blocks) if (this.#spare.length < this.#spareMax) this.#spare.push(block);
@@ -113,8 +113,8 @@ export class FrameBlocks {
 
   /**
    * Returns reusable blocks for a frame. If the end of the frame would fill less than half of a block, the caller
-   * allocates a smaller buffer for it. The memory limits count only the sizes of the frames, so nearly empty blocks
-   * would use much more memory than the limits allow.
+   * allocates a smaller buffer for it. The reason is that the memory limits count only the frame sizes. Nearly empty
+   * blocks would use much more memory than the limits allow.
    */
   #take(frameBytes: number): readonly Buffer[] {
     return Array.from({ length: Math.round(frameBytes / blockBytes) }, () => {
@@ -143,9 +143,7 @@ function writeParts(pieces: readonly Buffer[], start: number, parts: OwnedParts)
     }
 }
 
-/**
- * Calls `onWritten` when the socket has accepted all pieces. If the stream ends before this, `onWritten` is not called.
- */
+/** Calls `onWritten` when the socket has accepted all pieces. If the stream ends first, `onWritten` is not called. */
 export function writePieces(stream: Duplex, pieces: readonly Uint8Array[], onWritten: () => void): void {
   if (!stream.writable || stream.closed) return;
   stream.cork();
@@ -153,8 +151,8 @@ export function writePieces(stream: Duplex, pieces: readonly Uint8Array[], onWri
     if (at < pieces.length - 1) stream.write(piece);
     else
       stream.write(piece, (error) => {
-        // Node.js reports no error when it drops the remaining data of a closed stream, so the callback also checks
-        // whether the stream is closed.
+        // Also checks whether the stream is closed. Node.js drops the remaining data of a closed stream without an
+        // error.
         if ((error ?? undefined) === undefined && !stream.destroyed && !stream.closed) onWritten();
       });
   });

@@ -1,6 +1,6 @@
 /**
- * Access to private parts of grpc-js 1.14.7. If another version lacks such a part, streams still work, but they are
- * slower and have fewer limits. The tests `receive-window.test.ts` and `frames.test.ts` then fail.
+ * Access to private parts of grpc-js 1.14.7. If another version lacks one of these parts, streams still work, but they
+ * are slower and some limits do not apply. In that case, the tests `receive-window.test.ts` and `frames.test.ts` fail.
  */
 import type {
   ClientHttp2Stream,
@@ -26,8 +26,8 @@ export function internalField(owner: object, name: string): unknown {
 }
 
 /**
- * Returns the HTTP/2 servers inside a grpc-js server. They exist only after the server has a connection injector or an
- * address.
+ * Returns the HTTP/2 servers inside a grpc-js server. They are created when the grpc-js server gets a connection
+ * injector or an address.
  */
 export function http2ServersOf(server: Server): Result<readonly Http2Server[], MissingInternal> {
   const servers = internalField(server, 'http2Servers');
@@ -58,8 +58,9 @@ function isStream(value: unknown): boolean {
 }
 
 /**
- * With the default window of 64 KiB, a client can send only 64 KiB per round trip: 0.5 GB/s on loopback, but less than
- * 1 MB/s with a round trip of 100 ms. The caller must call this function before grpc-js creates the HTTP/2 server.
+ * With the default window of 64 KiB, a client can send only 64 KiB per round trip. This allows 0.5 GB/s on loopback,
+ * but less than 1 MB/s with a round trip of 100 ms. The caller must call this function before grpc-js creates the
+ * HTTP/2 server.
  */
 export function widenStreamWindows(server: Server, windowBytes: number): Result<void, MissingInternal> {
   const options = internalField(server, 'commonServerOptions');
@@ -92,8 +93,8 @@ export function refuseCompression(http2Server: Http2Server): void {
 }
 
 /**
- * Longest timeout that timers support, about 24 days. grpc-js keeps only the lowest 32 bits of a longer timeout, and
- * can read these bits as a negative number. A call with a timeout of 30 days would therefore fail immediately. To
+ * Longest supported timeout (about 24 days). grpc-js keeps only the lowest 32 bits of a longer timeout, and may
+ * interpret these bits as a negative number. A call with a timeout of 30 days would therefore fail immediately. To
  * prevent this, the client and the server ignore timeouts above this limit.
  */
 export const deadlineMsMax = 2 ** 31 - 1;

@@ -1,6 +1,6 @@
 /**
- * A listener on a grpc-js server. The listener accepts connections with its own code (`connections.ts`). On addresses
- * other than loopback, the listener requires TLS or the setting `insecureNetworkAllowed`.
+ * A listener on a grpc-js server. The listener accepts connections with its own code (`connections.ts`). If its address
+ * is not a loopback address, the listener requires TLS or the setting `insecureNetworkAllowed`.
  */
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, Server, ServerCredentials } from '@grpc/grpc-js';
@@ -46,7 +46,7 @@ export async function listenGrpc(
 }
 
 const sweepMs = 500;
-/** Error of the HTTP/2 library if a connection does not begin with the preface of HTTP/2. */
+/** Error code that the HTTP/2 library reports if a connection does not begin with the HTTP/2 preface. */
 const badClientMagic = -903;
 /** Maximum total size of the unused memory blocks that the listener keeps for the next messages. */
 const spareFrameBytesMax = 8 * 1024 * 1024;

@@ -21,8 +21,8 @@ import { openedHttp2StreamOf } from './internals.ts';
 import { fromGrpcStatus } from './status.ts';
 
 /**
- * Maximum size of a write that combines several messages. The limit is half of the flow-control window, so that the
- * caller can send more messages during the write.
+ * Maximum size of a write that combines several messages. The limit is half of the flow-control window. The other half
+ * lets the caller send more messages during the write.
  */
 const writeBytesMax = 512 * 1024;
 const writeMessagesMax = 1024;
@@ -49,8 +49,8 @@ export class GrpcOpenedStream implements OpenedStream {
   readonly #inflow: ReceiveWindow;
   readonly #outbox: RingQueue<OwnedParts>;
   /**
-   * The HTTP/2 stream below the call; undefined before the first message, or if this version of grpc-js does not expose
-   * it.
+   * The HTTP/2 stream that carries the call. It is undefined before the first message, and also if this version of
+   * grpc-js does not expose the stream.
    */
   #http2Stream: ClientHttp2Stream | undefined;
   #writing = false;
@@ -64,8 +64,8 @@ export class GrpcOpenedStream implements OpenedStream {
     this.#parts = parts;
     this.#outflow = new SendWindow(parts.limits.windowBytes);
     this.#inflow = new ReceiveWindow(parts.limits.windowBytes, () => parts.call.startRead());
-    // Each message uses at least one byte of credit, and the stream accepts no more messages when the queued messages
-    // have used `windowBytes`. The queue therefore always has enough space.
+    // Each message uses at least one byte of credit. The stream stops accepting messages when the queued messages have
+    // used `windowBytes` of credit, so the queue never overflows.
     this.#outbox = new RingQueue(parts.limits.windowBytes + 1);
   }
 
@@ -153,7 +153,7 @@ export class GrpcOpenedStream implements OpenedStream {
       bytes += nextBytes;
       this.#outbox.shift();
     }
-    // Node.js does not allow the closing of an HTTP/2 stream within its write callback.
+    // In Node.js, an HTTP/2 stream must not be closed inside its write callback.
     writePieces(http2Stream, ownedFrames(messages), () => process.nextTick(() => this.#written(bytes)));
   }
 

@@ -29,18 +29,18 @@ export interface ListenerLimits {
   readonly handshakeMsMax: number;
   readonly connectionIdleMsMax: number;
   /**
-   * Maximum time until a client has received all data of a closed stream. After this time, the listener resets the
-   * stream.
+   * Time within which a client must receive the remaining data of a closed stream. After this time, the listener resets
+   * the stream.
    */
   readonly closeFlushMsMax: number;
   /**
-   * Maximum time between the first and the last byte of a message. Time in which the handler reads no messages does not
-   * count.
+   * Maximum time between the first and the last byte of a message. This limit applies only while the handler is
+   * reading.
    */
   readonly messageMsMax: number;
-  /** Maximum number of bytes of one connection that have arrived but have not reached a handler. */
+  /** Limit per connection for the bytes that have arrived but have not reached a handler. */
   readonly connectionBytesMax: number;
-  /** Maximum number of bytes of all connections together that have arrived but have not reached a handler. */
+  /** The same limit for all connections of the listener together. */
   readonly listenerBytesMax: number;
   readonly keepaliveMs: number;
   readonly keepaliveAnswerMsMax: number;
@@ -76,18 +76,24 @@ export interface GrpcNetworkOptions {
   /** Called when an assertion has failed in a stream handler. `onFatal` must log the error and stop the process. */
   readonly onFatal: (bug: InvariantError) => void;
   /**
-   * Certificates of the listeners. If they are undefined, the listeners do not use TLS, which is allowed only on
-   * loopback addresses.
+   * Certificates of the listeners. If they are undefined, the listeners do not use TLS. By default, only a listener on
+   * a loopback address may run without TLS.
    */
   readonly listenerTls: ListenerTls | undefined;
   readonly channelTls: ChannelTls | undefined;
   /** Allows listeners without TLS on addresses other than loopback. */
   readonly insecureNetworkAllowed: boolean;
-  /** If true, listeners with TLS also accept clients without TLS, and channels with TLS also connect without TLS. */
+  /**
+   * If true, listeners with TLS also accept clients without TLS, and channels with TLS can also connect to listeners
+   * without TLS.
+   */
   readonly plaintextAllowed?: boolean;
 }
 
-/** Throws a FaultError if other machines could connect to a listener without TLS, unless the settings allow it. */
+/**
+ * Throws a FaultError if a listener without TLS would be reachable from other machines. A setting can disable this
+ * check.
+ */
 export function refuseOpenNetwork(
   address: HostAndPort,
   { listenerTls, plaintextAllowed = false, insecureNetworkAllowed, eventLog }: GrpcNetworkOptions,
@@ -131,14 +137,14 @@ export function channelOptions({ limits }: GrpcNetworkOptions): ChannelOptions {
     'grpc-node.flow_control_window': httpWindowBytes(limits),
     // Every channel gets its own connection, so a large transfer does not delay other channels.
     'grpc.use_local_subchannel_pool': 1,
-    // A node restarts within a second. With longer delays between the attempts to connect, clients would stay
-    // disconnected longer than the restart takes.
+    // A node restarts within a second. With a longer backoff, clients would stay disconnected after the restart has
+    // ended.
     'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.max_reconnect_backoff_ms': 1000,
     'grpc.keepalive_time_ms': channelKeepaliveMs,
     'grpc.keepalive_timeout_ms': channelKeepaliveAnswerMsMax,
     // If retries were enabled, grpc-js would report a message as written while the message is still in the retry
-    // buffer, so the flow control would not count the message.
+    // buffer. Flow control would not count the messages in this buffer.
     'grpc.enable_retries': 0,
     'grpc.per_rpc_retry_buffer_size': 0,
     'grpc.service_config_disable_resolution': 1,

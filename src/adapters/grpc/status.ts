@@ -32,7 +32,9 @@ export function wantsLateStatus(metadata: Metadata): boolean {
   return metadata.get(lateStatusHeader).length > 0;
 }
 
-/** Shortens the message, and replaces invalid Unicode, for which grpc-js would throw an error. */
+/**
+ * Shortens the message, and replaces invalid Unicode. grpc-js throws an error if a message contains invalid Unicode.
+ */
 function sendable(message: string): string {
   return message.slice(0, messageCharsMax).replaceAll(/\p{Surrogate}/gu, '\uFFFD');
 }

@@ -1,7 +1,7 @@
 /**
- * Limits the number of incoming calls that a grpc-js server starts in one iteration of the event loop, and starts calls
- * of different connections alternately. One packet can open hundreds of streams and reset them immediately, and grpc-js
- * would need about a millisecond for each of them.
+ * Limits the number of incoming calls that a grpc-js server starts in one iteration of the event loop. The connections
+ * take turns. The limit is needed because one packet can open and reset hundreds of streams. Each stream costs grpc-js
+ * about a millisecond.
  */
 import type { Http2Server, Http2Session, ServerHttp2Stream } from 'node:http2';
 import { FairQueue } from '../../base/semaphore.ts';
@@ -14,13 +14,13 @@ interface Arrived {
   readonly begin: () => void;
 }
 
-/** The caller must register all other handlers of the event `stream` before it calls this function. */
+/** All other handlers of the event `stream` must already be registered. */
 export function scheduleStreamsFairly(http2Server: Http2Server): void {
   const begins = http2Server.listeners('stream');
   http2Server.removeAllListeners('stream');
   const turns = new StreamScheduler();
   http2Server.on('stream', (stream, ...rest) => {
-    // Until grpc-js gets the stream, the stream needs this handler, because an unhandled error ends the process.
+    // An unhandled error ends the process, so the stream needs this handler until grpc-js takes over.
     stream.on('error', () => {});
     turns.add({ stream, begin: () => begins.forEach((begin) => void begin.call(http2Server, stream, ...rest)) });
   });
@@ -38,8 +38,8 @@ class StreamScheduler {
 
   add(arrived: Arrived): void {
     const { session } = arrived.stream;
-    // If calls of a connection already wait in `#newConnections`, its next call waits there too, so that the calls of
-    // the connection keep their order.
+    // If a connection already has calls in `#newConnections`, its next call goes there too. This keeps its calls in
+    // order.
     const isKnown = session !== undefined && this.#haveTakenAnswers.has(session) && !this.#newConnections.has(session);
     (isKnown ? this.#knownConnections : this.#newConnections).add(session, arrived);
     this.#beginSome();

@@ -17,7 +17,8 @@ const contentTypes: Readonly<Record<string, string>> = {
 };
 
 /**
- * With these headers, the console loads only files of this node, and no other web page can show the console in a frame.
+ * With these headers, the console loads files only from this node, and other web pages cannot embed the console in a
+ * frame.
  */
 const securityHeaders = {
   'content-security-policy':
@@ -68,7 +69,7 @@ export class ConsoleFiles {
       'content-type': contentType,
       etag,
       vary: 'accept-encoding',
-      // A new release has new files with the same names, so the browser must ask whether its copy of a file is current.
+      // File names do not change between releases, so the browser must revalidate its cached copy.
       'cache-control': 'no-cache',
     };
     if (request.headers['if-none-match'] === etag) {

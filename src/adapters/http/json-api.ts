@@ -1,8 +1,8 @@
 /**
  * Serves the public API as JSON, by the conventions of the Connect protocol: a unary call is a POST request with the
- * content type `application/json`. A call with a stream of responses has the content type `application/connect+json`, and each
- * message begins with one byte of flags and its length in four bytes. Clients can also use `proto` instead of `json`, and
- * then send binary messages.
+ * content type `application/json`. A call with a stream of responses has the content type `application/connect+json`.
+ * Each of its messages begins with one byte of flags and a 4-byte length. For binary messages, the content type has
+ * `proto` instead of `json`.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isIP } from 'node:net';
@@ -44,7 +44,7 @@ export interface HttpApi {
   readonly findMethods: () => ReadonlyMap<string, StreamAcceptor> | undefined;
   /** Names of this node that clients can use instead of an IP address. */
   readonly hostNames: readonly string[];
-  /** The reason why clients can call only methods that change nothing; undefined if clients can call all methods. */
+  /** The reason why the API is read-only, or undefined if clients can call all methods. */
   readonly readOnlyReason: string | undefined;
   readonly limits: StreamLimits;
   readonly eventLog: EventLog;
@@ -103,7 +103,7 @@ const mebibyte = 1024 * 1024;
 const bodyBytesMax = 2 * mebibyte;
 /**
  * Requests above this size need much processor time. The node therefore decodes them one after the other, and pauses
- * after each of them, so that other clients do not wait for long.
+ * after each of them, so that it can serve other clients.
  */
 const smallBodyBytesMax = 16 * 1024;
 /** Limits for the memory of incomplete requests. `connectionBytesMax` is the limit for each client address. */
@@ -123,8 +123,7 @@ export class JsonApi {
   static async load(options: HttpApi): Promise<JsonApi> {
     defineToBase64();
     const { ApiDescriptors, isReadOnly, jsonCodec } = await import('./json-methods.ts');
-    // The node handles other events before it decodes the descriptors, because loading the code and decoding the
-    // descriptors both need much processor time.
+    // Lets the node handle other events between two slow steps: loading the code and decoding the descriptors.
     await new Promise((resolve) => setImmediate(resolve));
     const descriptors = new ApiDescriptors(options.descriptorSet());
     const methods = descriptors.ownMethods().map(({ name, descriptor }) => {
@@ -163,7 +162,8 @@ export class JsonApi {
       return refused({ httpStatus: 403, status: statusOf('permission-denied', originProblem) });
     const method = this.#methods.get(name);
     if (method === undefined) {
-      // The search for a similar name takes milliseconds, so anonymous clients could use it to block the node.
+      // Anonymous clients get no suggestion. The search for a similar name takes milliseconds, so they could use it to
+      // block the node.
       const nearest = identity?.type === 'anonymous' ? '' : suggestion(shortened(name), this.#methods.keys());
       const message = `the API has no method ${quoted(name)}${nearest}`;
       return refused({ httpStatus: 404, status: statusOf('unimplemented', message) });
@@ -191,10 +191,9 @@ export class JsonApi {
   }
 
   /**
-   * Returns an error message if a page of another web site may have sent the request. An attacker can change the DNS
-   * entry of the other web site to the address of this node (DNS rebinding). Without TLS, the node therefore accepts a
-   * request only if the header `host` contains an IP address or a name of this node. With TLS, the browser compares the
-   * name with the certificate of the node.
+   * Returns an error message if the request may come from a page of another web site. An attacker can point the DNS
+   * name of that site at this node (DNS rebinding). Without TLS, the header `host` must therefore contain an IP address
+   * or a name of this node. With TLS, the browser compares the name with the certificate of the node.
    */
   #findOriginProblem({ socket, headers: { host = '', origin } }: IncomingMessage): string | undefined {
     const isSecure = socket instanceof TLSSocket;
@@ -222,13 +221,16 @@ export class JsonApi {
   }
 }
 
-/** The conversion of a smaller response is cheap, and a larger response would need too much memory. */
+/**
+ * Only responses in this size range are cached. Smaller ones are cheap to convert, and larger ones would need too much
+ * memory.
+ */
 const keptReplyBytes = { min: 8 * 1024, max: 256 * 1024 };
 const keptRepliesMax = 16;
 
 /**
- * Converts responses to JSON, and keeps the latest large results. Several pages of the web console often request the
- * same long list, and the conversion is the most expensive part of such a request.
+ * Converts responses to JSON, and caches the latest large results. Several pages of the web console often request the
+ * same long list. The conversion is the most expensive part of such a request.
  */
 export class ReplyConverter {
   readonly #kept: { readonly codec: object; readonly message: Buffer; readonly json: Buffer }[] = [];
@@ -334,7 +336,8 @@ class JsonStream implements AcceptedStream, Closable {
     const headers: Record<string, string> = {};
     for (const [name, value] of Object.entries(request.headers)) if (typeof value === 'string') headers[name] = value;
     const authority = request.headers.host ?? '';
-    // The node checks the permission of the client before it reads the request, so an unknown client cannot use memory.
+    // Checks the client's permission before reading the request, so that an unknown client cannot fill the node's
+    // memory.
     this.#guard(() => {
       this.#handlers = accept({ method, headers, peer, identity, authority, deadlineMs: deadline.value }, this);
     });
@@ -461,8 +464,8 @@ class JsonStream implements AcceptedStream, Closable {
     this.#outflow.sent(frame.length);
     unread.onSent(this, frame.length, performance.now());
     response.write(frame, (error) => {
-      // A failed write returns no credit. On Node.js 26, the handler could otherwise send in an endless loop, which
-      // prevents the event `close`.
+      // A failed write does not restore the credit. Otherwise, on Node.js 26, the handler could send in an endless
+      // loop, and the event `close` would never be emitted.
       if (error instanceof Error) return;
       unread.onRead(this, frame.length, performance.now());
       const creditIsBack = this.#outflow.written(frame.length);
@@ -552,8 +555,8 @@ const characters = {
 };
 
 /**
- * Returns an error message if the JSON text has too many values or levels. The node must not parse this text, because a
- * few megabytes of brackets would become a gigabyte of objects.
+ * Returns an error message if the JSON text has too many values or is nested too deeply. The node must not parse such a
+ * text: a few megabytes of brackets would become a gigabyte of objects.
  */
 export function findExcess(text: Uint8Array): string | undefined {
   const { quote, comma, openArray, backslash, closeArray, openObject, closeObject } = characters;
@@ -595,7 +598,7 @@ function tooLarge(method: string): Status {
 const tooManyBytes = statusOfError('limit-reached', 'this node receives too many large requests; retry later', {});
 
 /**
- * Defines `Uint8Array.prototype.toBase64`, which Node.js contains from version 25 on. Without this function,
+ * Defines `Uint8Array.prototype.toBase64`, which is built into Node.js 25 and later. Without this function,
  * @bufbuild/protobuf needs a second to write a value of 8 MiB. The function must exist before the node loads
  * @bufbuild/protobuf.
  */

@@ -50,8 +50,7 @@ export class ApiDescriptors {
   }
 
   /**
-   * Returns the details of an error as a client of the Connect protocol expects them. `status` is an encoded
-   * `google.rpc.Status`.
+   * Returns the details of an error in the format of the Connect protocol. `status` is an encoded `google.rpc.Status`.
    */
   errorDetails(status: Uint8Array): readonly JsonObject[] {
     const schema = this.#registry.getMessage('google.rpc.Status');

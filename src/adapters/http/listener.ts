@@ -1,6 +1,6 @@
 /**
- * The HTTP port of a node: pages for monitoring, the web console, and the public API as JSON. On loopback addresses, the
- * port has no TLS.
+ * The HTTP port of a node. It serves the monitoring pages, the web console, and the public API as JSON. On loopback
+ * addresses, the port has no TLS.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -23,11 +23,11 @@ export interface HttpPage {
 
 interface HttpSecurity {
   readonly tls: ListenerTls;
-  /** Pages that clients without a certificate can read, such as the page for health checks. */
+  /** Pages that need no client certificate, such as the page for health checks. */
   readonly publicPaths: readonly string[];
   /** Decides whether a client with a certificate can read the pages that are not in `publicPaths`. */
   readonly mayRead: (identity: Identity) => boolean;
-  /** If true, the port also accepts clients without TLS, which have full access. */
+  /** If true, the port also accepts clients without TLS. These clients have full access. */
   readonly plaintextAllowed?: boolean;
 }
 
@@ -42,7 +42,7 @@ export interface HttpListenOptions {
   readonly api?: HttpApi;
   /** Folder of the web console. The folder is missing if this build has no console. */
   readonly consoleFolder?: URL;
-  /** The text with which commands in the console begin: `odradek` or `npx odradek`. */
+  /** The prefix of the commands that the console shows: `odradek` or `npx odradek`. */
   readonly commandName?: string;
 }
 
@@ -50,8 +50,8 @@ const handshakeMsMax = 10_000;
 const connectionIdleMsMax = 60_000;
 const sweepMs = 1_000;
 /**
- * If the node responds before it has received the complete request, the client must complete the request within this
- * time. Otherwise, the node closes the connection.
+ * The node can respond before it has received the complete request. In that case, the client must send the rest within
+ * this time. Otherwise, the node closes the connection.
  */
 const closeGraceMs = 2_000;
 
@@ -62,10 +62,10 @@ export class HttpListener {
     this.#serveInTurn(request, response),
   );
   readonly #connections: ClientConnections;
-  /** Accepts the TLS connections; undefined on loopback addresses, and on nodes without certificates. */
+  /** Accepts the TLS connections. The acceptor is undefined on loopback addresses and on nodes without certificates. */
   readonly #tls: TlsAcceptor | undefined;
   readonly #console: ConsoleFiles | undefined;
-  /** Connections on which a request waits until the previous response is complete. */
+  /** Connections with a waiting request. The request waits until the previous response is complete. */
   readonly #waiting = new WeakSet<Socket>();
   #api: Promise<JsonApi> | undefined;
   #sweepTimer: NodeJS.Timeout | undefined;
@@ -136,11 +136,12 @@ export class HttpListener {
   }
 
   /**
-   * Serves a request only after the previous response of its connection is complete. Until then, the new response has no
-   * socket, and Node.js 20 does not emit `close` for it, so the call would never end if the connection closes.
+   * Serves a request only after the previous response of its connection is complete. Until then, the new response has
+   * no socket, and Node.js 20 does not emit `close` for it. If the connection closed during this time, the call would
+   * never end.
    *
-   * One request can wait, because a client can receive a response before Node.js reports the end of the write. Only a
-   * client that uses pipelining sends more requests, and the listener closes its connection.
+   * One request is allowed to wait, because a client can receive a response before Node.js reports the end of the
+   * write. If a second request has to wait, the client is using pipelining, and the listener closes the connection.
    */
   #serveInTurn(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
@@ -177,8 +178,8 @@ export class HttpListener {
   }
 
   /**
-   * If the node has certificates, a client without TLS is anonymous and must log in with a password, unless
-   * `plaintextAllowed` is true.
+   * On a node with certificates, a client without TLS is anonymous and must log in with a password. This rule does not
+   * apply if `plaintextAllowed` is true.
    */
   #identityOf(peer: string): Identity | undefined {
     const { security } = this.#options;
@@ -186,7 +187,10 @@ export class HttpListener {
     return security === undefined || security.plaintextAllowed === true ? undefined : { type: 'anonymous' };
   }
 
-  /** Loads `json-api.ts` when the first JSON call arrives, because the file would delay the start of the node. */
+  /**
+   * Loads `json-api.ts` when the first JSON call arrives, because loading it earlier would slow down the start of the
+   * node.
+   */
   #callApi(api: HttpApi, call: HttpCall): void {
     this.#api ??= import('./json-api.ts').then(({ JsonApi }) => JsonApi.load(api));
     this.#api

@@ -1,7 +1,7 @@
 /**
- * Key-value stores on LevelDB, below one folder. LevelDB guarantees only that a batch with `sync`, and every batch
- * before it, survive a power failure. Callers must verify stored bytes themselves: in a test, one flipped bit made
- * LevelDB skip a whole block of its log without an error.
+ * Implements key-value stores with LevelDB. All stores are in one root folder. A batch is guaranteed to survive a power
+ * failure only if this batch or a later one was written with `sync`. Callers must verify stored bytes themselves: in a
+ * test, one flipped bit made LevelDB skip a whole block of its log without an error.
  */
 import { join } from 'node:path';
 import { Level } from 'level';
@@ -18,7 +18,7 @@ import {
 import { NodeDisk } from '../disk/disk.ts';
 import { checkLevelTables } from './table-check.ts';
 
-/** Errors that do not mean that the stored data is damaged, such as a full disk. */
+/** These errors, such as a full disk, do not mean that the stored data is damaged. */
 const passing =
   /No space left|quota|Permission denied|Operation not permitted|Too many open files|Read-only file system|Input\/output error|Cannot allocate|already held|temporarily unavailable/i;
 
@@ -108,8 +108,8 @@ class LevelKeyValueStore implements KeyValueStore {
   }
 
   /**
-   * LevelDB ignores an empty batch, even with `sync`. For an empty batch, the function therefore returns an operation
-   * that deletes a key that never exists.
+   * LevelDB ignores an empty batch, even with `sync`. To force the sync, the function adds the deletion of an unused
+   * key.
    */
   #operationsOf(writes: readonly KeyValueWrite[], sync: boolean): LevelWrite[] {
     if (writes.length === 0 && sync) return [{ type: 'del', key: keyNeverUsed }];
@@ -150,8 +150,8 @@ export const openLevelDatabase: OpenLevelDatabase = async (location) => {
 };
 
 /**
- * Opens the stores, and syncs the folders above them. LevelDB syncs only its files, so a power failure could otherwise
- * remove a whole store.
+ * Opens the stores, and syncs their parent folders. LevelDB syncs only its files. Without a sync of the folders, a
+ * power failure could remove a whole store.
  */
 export class LevelKeyValueStores implements KeyValueStores {
   readonly #root: string;

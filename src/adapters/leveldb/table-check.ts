@@ -1,15 +1,15 @@
 /**
- * Verifies the tables of a LevelDB folder before LevelDB opens it, because LevelDB does not verify their checksums, and
- * a damaged table causes wrong values or ends the process. The check reads only the tables that the manifest lists,
- * because a power failure may leave incomplete tables, which LevelDB deletes.
+ * Verifies the tables of a LevelDB folder before LevelDB opens it. LevelDB does not verify the checksums of tables, and
+ * a damaged table causes wrong values or ends the process. The check reads only the tables in the manifest. Other
+ * tables may be incomplete after a power failure, and LevelDB deletes them.
  */
 import { DiskError, type Disk } from '../../ports/disk.ts';
 import { StoreDamageError } from '../../ports/key-value-store.ts';
 import { crc32c } from '../../record/crc32c.ts';
 
 /**
- * Reads the values in a file of LevelDB. If a read exceeds the end of the data, `sound` becomes false, and the caller
- * must not use the returned values.
+ * Reads the values in a file of LevelDB. If a read goes past the end of the data, the field `sound` becomes false. In
+ * that case, the returned values are invalid.
  */
 export class LevelBytes {
   readonly #bytes: Buffer;
@@ -56,9 +56,7 @@ export class LevelBytes {
   }
 }
 
-/**
- * LevelDB rotates each checksum and adds a constant, because a checksum of data that contains checksums would be weak.
- */
+/** LevelDB rotates each checksum and adds a constant, because a plain CRC is weak if the data itself contains CRCs. */
 export function maskedCrc(crc: number): number {
   return ((((crc >>> 15) | (crc << 17)) >>> 0) + 0xa282ead8) >>> 0;
 }

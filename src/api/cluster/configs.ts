@@ -103,8 +103,8 @@ export function commandOf({
 }
 
 /**
- * Finds the resource that the request names. Returns an error if the resource does not exist, or if the client has no
- * permission to read its configs.
+ * Finds the requested resource. Returns an error if the resource does not exist, or if the client has no permission to
+ * read its configs.
  */
 export function findResource(
   context: RequestContext,

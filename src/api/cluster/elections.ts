@@ -1,6 +1,6 @@
 /**
- * ClusterService/ElectLeaders: runs preferred or unclean leader elections. The response lists the partitions whose
- * leader could not be elected, with the reasons.
+ * ClusterService/ElectLeaders: runs preferred or unclean leader elections. The response lists the partitions for which
+ * the election failed, with the reasons.
  */
 import { ok } from '../../base/result.ts';
 import { findTopic, type ElectLeaders } from '../../metadata/commands.ts';

@@ -18,8 +18,8 @@ interface PartitionCounts {
 }
 
 /**
- * Cached results of `countPartitions`. They remain valid in a new metadata image, because the image contains the same
- * object for each unchanged topic.
+ * Cached results of `countPartitions`. A new metadata image reuses the objects of unchanged topics, so their results
+ * stay in the cache.
  */
 const countsOfTopic = new WeakMap<TopicImage, PartitionCounts>();
 const countsOfImage = new WeakMap<MetadataImage, PartitionCounts>();
@@ -54,7 +54,7 @@ function isLeaderless({ leader }: PartitionImage): boolean {
   return leader === undefined;
 }
 
-/** Returns true if a replica is not in sync. The function ignores replicas that a running reassignment adds. */
+/** Returns true if a replica is not in sync. The function ignores replicas that are being added by a reassignment. */
 function isUnderReplicated(partition: PartitionImage): boolean {
   return originalReplicas(partition).some(({ brokerId }) => !partition.inSync.includes(brokerId));
 }
@@ -144,8 +144,8 @@ function brokerFindings({ quorum, image: { brokers, topics }, silentNodes }: Hea
         ...about([]),
       },
     ];
-  // Without a leader, the states of the brokers in the metadata are old, so the finding counts the brokers that do not
-  // respond.
+  // If the quorum has no leader, the broker states in the metadata are outdated. In that case, the finding counts the
+  // brokers that do not respond.
   const hasLeader = quorum.leaderId !== undefined;
   const lost = [...brokers.values()].filter(({ brokerId, state }) =>
     hasLeader ? state === 'fenced' : silentNodes.has(brokerId),
@@ -166,9 +166,9 @@ function brokerFindings({ quorum, image: { brokers, topics }, silentNodes }: Hea
 }
 
 interface PartitionsWithProblems {
-  /** Partitions without an in-sync replica or eligible leader replica (ELR) on a running broker. */
+  /** Partitions that have no in-sync replica and no eligible leader replica (ELR) on a running broker. */
   readonly stopped: string[];
-  /** Partitions without a leader, in which an in-sync replica on a running broker has failed. */
+  /** Leaderless partitions that have a failed in-sync replica on a running broker. */
   readonly failed: string[];
   /**
    * Partitions in which the disks of all in-sync replicas and eligible leader replicas (ELR) were replaced. At least
@@ -179,14 +179,14 @@ interface PartitionsWithProblems {
   readonly allDisksReplaced: string[];
   readonly underMinInSync: string[];
   /**
-   * Partitions in which fewer replicas than `min.insync.replicas` have data, because disks were replaced. These
+   * Partitions with fewer than `min.insync.replicas` replicas that still have data after a disk replacement. These
    * partitions reject writes with `acks=all` even if all brokers are running.
    */
   readonly tooFewWithData: string[];
   readonly underReplicated: string[];
   /**
-   * Replicas that have lost their data, because the disk of their broker was replaced. If the cluster has at least the
-   * feature level `replicaIdentityLevel`, the list is empty, because the controller copies the records to the new disk.
+   * Replicas that have lost their data, because the disk of their broker was replaced. At feature level
+   * `replicaIdentityLevel` or higher, the list is empty, because the records are copied to the new disk automatically.
    */
   readonly disksReplaced: string[];
 }
@@ -328,8 +328,8 @@ function drainFindings(image: MetadataImage): HealthFinding[] {
 }
 
 /**
- * Texts for the problem that `count` replicas of a broker cannot move to any other broker. `odradek broker drain` also
- * prints these texts.
+ * Returns the summary and the remedy for a broker with `count` replicas that cannot move to any other broker.
+ * `odradek broker drain` also prints these texts.
  */
 export function unmovableReplicas(brokerId: BrokerId, count: number): Pick<HealthFinding, 'summary' | 'remedy'> {
   return {

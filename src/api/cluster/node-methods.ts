@@ -1,5 +1,6 @@
 /**
- * Methods of ClusterService that only the node named in the request can handle. Other nodes forward the request.
+ * Methods of ClusterService that are addressed to one node. Only that node can handle the request. Other nodes forward
+ * the request.
  */
 import type { BrokerId, DirectoryId, NodeId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -183,8 +184,7 @@ export function localLogDirs(
     const topic = image.topics.get(log.key.topicId);
     const replicas = topic?.partitions[log.key.partition]?.replicas ?? [];
     const directory = replicas.find((replica) => replica.brokerId === brokerId)?.directory;
-    // The response omits replicas that the metadata no longer assigns to this broker, because the broker will soon
-    // delete their files.
+    // The response omits replicas that are no longer assigned to this broker. The broker will soon delete their files.
     if (topic === undefined || directory === undefined || (wanted !== '' && topic.name !== wanted)) continue;
     logDirs.get(directory)?.push(logOnDisk(topic.name, log));
   }

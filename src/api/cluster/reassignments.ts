@@ -46,7 +46,7 @@ export function reassignmentMethods(metadata: MetadataClient): Readonly<Record<s
 }
 
 interface NamedReassignment extends OngoingReassignment {
-  /** Topic name and partition number. The API lists the reassignments in the order of these names. */
+  /** Topic name and partition number. The API lists the reassignments sorted by this field. */
   readonly name: string;
 }
 
@@ -59,7 +59,7 @@ export function listReassignments(image: MetadataImage): readonly NamedReassignm
       if (reassignment === undefined) continue;
       const removing = replicas.flatMap(({ brokerId }) => (reassignment.target.includes(brokerId) ? [] : brokerId));
       found.push({
-        // The space sorts before all characters of topic names, so the names sort by topic first.
+        // A space sorts before every character that a topic name can contain, so the list is sorted by topic first.
         name: `${topic} ${String(number).padStart(5, '0')}`,
         topic,
         partition: number,

@@ -45,7 +45,7 @@ interface ClusterServiceOptions {
   readonly describeQuorum: () => Result<QuorumDescription, ApiProblem>;
   readonly ofMachine: () => readonly HealthFinding[];
   readonly findSilentNodes: FindSilentNodes;
-  /** Methods that only the node named in the request can handle (`node-methods.ts`). */
+  /** Methods that must run on the node specified in the request (`node-methods.ts`). */
   readonly nodeMethods: Readonly<Record<string, Method>>;
 }
 
@@ -117,8 +117,8 @@ export function clusterService(options: ClusterServiceOptions): Service {
 }
 
 /**
- * Replaces the name of each topic that the client cannot describe by the id of the topic. The topics stay in the image,
- * because the cluster must not appear healthy while one of them has a problem.
+ * Replaces the name of a topic with its id if the client is not allowed to describe the topic. These topics stay in the
+ * image, because the cluster must not appear healthy while one of them has a problem.
  */
 function withoutHiddenNames(identity: Identity | undefined, image: MetadataImage): MetadataImage {
   const visible = visibleTo(identity, image);
@@ -149,7 +149,7 @@ function brokerChangeMethods(
       const quorum = describeQuorum();
       if (!quorum.ok) return quorum;
       const { brokerId } = request.command;
-      // The process of a removed broker stops, and a voter in the same process would stop as well.
+      // Removing a broker stops its process. A voter in the same process would stop too.
       if (quorum.value.voters.some(({ voterId }) => Number(voterId) === brokerId)) return refused(isVoter(brokerId));
       const made = await metadata.change(context, 'broker-changed', { ...request, paths: updatePaths });
       return made.ok ? ok({ revision: made.value.revision }) : made;

@@ -15,8 +15,8 @@ import type { NodeClient, NodeEndpoints } from '../server/node-client.ts';
 import type { RequestContext } from '../server/request-context.ts';
 
 /**
- * If the leader had no contact with a voter for this time, the voter counts as stopped. The time is ten heartbeat
- * intervals, because a busy machine can miss a few heartbeats.
+ * A voter counts as stopped if the leader has not heard from it for this long. The time is ten heartbeat intervals,
+ * because a busy machine can miss a few heartbeats.
  */
 const lastContactMsMax = 3_000;
 /**
@@ -54,8 +54,8 @@ export function silentNodesFinder({ nodeId: ownId, nodes, clock }: SilentNodesOp
     if (quorum.leaderId !== undefined && quorum.role === 'leader') return silentVoters(quorum);
     const endpointsOf = new Map<NodeId, NodeEndpoints>([
       ...quorum.voters.map(({ voterId, apiEndpoint: api, peerEndpoint: peer }) => [voterId, { api, peer }] as const),
-      // If a voter is also a broker, the endpoints of the broker replace the endpoints of the voter, because a broker
-      // registers its current endpoints at each start.
+      // If a voter is also a broker, its broker endpoints take precedence. They are current, because a broker registers
+      // them at each start.
       ...[...image.brokers.values()].map(({ brokerId: id, endpoints }) => [id, endpoints] as const),
     ]);
     endpointsOf.delete(ownId);

@@ -1,6 +1,6 @@
 /**
- * Calls the coordinator of a group. The coordinator is the leader of one partition of the topic `__groups`, which
- * stores the groups.
+ * Calls the coordinator of a group. The topic `__groups` stores the groups, and the coordinator is the leader of one of
+ * its partitions.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -35,11 +35,10 @@ export interface CoordinatorMethod<Request extends GroupRequest, Reply> extends 
   readonly reply: Codec<Reply>;
   /** The ACLs must allow the client to perform this operation on the group. */
   readonly groupOperation: AclOperation;
-  /** True if the node must create a missing topic `__groups` before it sends the request. */
+  /** If true, the node first creates the topic `__groups` if this topic does not exist. */
   readonly createsTopic: boolean;
   /**
-   * Name of the change that this method makes, for the audit log. Undefined if the audit log does not contain calls of
-   * this method.
+   * Name of the change that this method makes, for the audit log. The name is undefined if the method is not audited.
    */
   readonly auditedChange: string | undefined;
 }
@@ -55,7 +54,7 @@ export async function callCoordinator<Request extends GroupRequest, Reply>(
   request: Request,
 ): Promise<Result<Reply, ApiProblem>> {
   if (context.originalPeer !== undefined) {
-    // A node does not forward a request that another node has forwarded. Otherwise, nodes could forward it forever.
+    // A request is forwarded at most once. Otherwise, nodes could forward it forever.
     const host = log.find();
     return host.ok ? method.handle({ ...log, host: host.value, context }, request) : host;
   }
@@ -80,8 +79,8 @@ export async function callCoordinator<Request extends GroupRequest, Reply>(
 }
 
 /**
- * Sends a list request to the coordinator of each partition of `topic`, or only to the coordinator of the partition
- * `internalPartition`. Returns one response per partition.
+ * Sends a list request to the coordinator of each partition of `topic`. If `internalPartition` is set, only the
+ * coordinator of that partition gets the request. Returns one response per partition.
  */
 export async function callEachCoordinator<Reply>(
   { leaders, clock }: GroupServiceContext,

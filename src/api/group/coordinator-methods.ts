@@ -95,7 +95,7 @@ export const getGroupMethod = coordinatorMethod(
   { groupOperation: 'describe' },
 );
 
-/** The node that receives the call of the client computes the new offsets (`reset-offsets.ts`). */
+/** The node that the client has called computes the new offsets (`reset-offsets.ts`). */
 export const resetMethod = coordinatorMethod('ResetOffsets', [resetRequestCodec, resetResponseCodec], resetOffsets, {
   isWrite: true,
   createsTopic: true,

@@ -1,6 +1,6 @@
 /**
- * The internal topics of the coordinators. The node creates the topic `__groups` when a client first uses a group, and
- * the topic `__transactions` when a producer first uses a transactional id.
+ * The internal topics of the coordinators. The node creates the topic `__groups` when a client first uses a group. It
+ * creates the topic `__transactions` when a producer first uses a transactional id.
  */
 import { transactionPartitions, type GroupId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -64,7 +64,7 @@ export function groupsTopicMissing(group: GroupId): ApiProblem {
 
 /**
  * The replication factor depends on the number of registered brokers, including stopped brokers. If only running
- * brokers counted, a topic that is created while the cluster starts would get only one replica.
+ * brokers counted, a topic created while the cluster starts would get only one replica.
  */
 function commandFor(name: CoordinatorTopic, image: MetadataImage): CreateTopic {
   const isChosen = configValue(image, { scope: 'cluster' }, 'default.replication.factor') !== 'auto';

@@ -1,6 +1,6 @@
 /**
- * Adds the lag to the description of a group and to a list of groups. The lag is the number of records after the
- * committed offset, and the age of the first of these records.
+ * Adds the lag to the description of a group and to a list of groups. The lag consists of two values: the number of
+ * records after the committed offset, and the age of the first of those records.
  */
 import type { BrokerId, TopicId } from '../../base/ids.ts';
 import { offset as toOffset, type Offset } from '../../base/positions.ts';
@@ -69,8 +69,9 @@ async function lagOf(
 }
 
 /**
- * Skips the markers and aborted batches at the offset `from`. A group that has processed all records would otherwise
- * have a lag, because many consumers commit the offset after their last record, which is the offset of a marker.
+ * Skips the markers and aborted batches at the offset `from`. Many consumers commit the offset after their last record,
+ * and a marker can be at this offset. Without the skip, a group would show a lag even after it has processed all
+ * records.
  */
 async function findNextRecord(
   reads: LeaderReads,
@@ -92,8 +93,8 @@ async function findNextRecord(
 type PartitionOffsets = ReadonlyMap<TopicId, ReadonlyMap<number, Offset>>;
 
 /**
- * Computes the total lag of each group from its committed offsets. All groups together cause only a few requests to
- * each broker. `image` contains only the topics that the client can see.
+ * Computes the total lag of each group from its committed offsets. All groups share the same few requests to each
+ * broker. `image` contains only the topics that the client can see.
  */
 export async function withTotalLag(
   reads: LeaderReads,
@@ -140,8 +141,8 @@ function totalLagOf(
 }
 
 /**
- * Returns the earliest or the latest offset of each partition. The result contains no partition whose leader does not
- * respond in time.
+ * Returns the earliest or the latest offset of each partition. If a leader does not respond in time, the result omits
+ * its partitions.
  */
 async function findAllOffsets(
   { leaders, ...call }: LeaderReads,

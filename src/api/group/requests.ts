@@ -61,7 +61,10 @@ export function checkSubscription(
   return ok(undefined);
 }
 
-/** Checks that the client can describe the topics. If a topic is selected by its id, the error does not contain its name. */
+/**
+ * Checks that the client can describe the topics. If the request selects a topic by id, the error does not reveal the
+ * topic name.
+ */
 export function checkTopics(
   context: RequestContext,
   image: MetadataImage,
@@ -101,8 +104,8 @@ export async function handleHeartbeat(
   const answer = await callGroups(call, groupId, { ...beat, owned: owned.value }, 'assignment');
   if (!answer.ok) return answer;
   const { assigned, heartbeatMs } = answer.value;
-  // The function uses the newest metadata, because a topic may have been created while the coordinator delayed the
-  // response to the heartbeat.
+  // Uses the newest metadata. The coordinator can delay a heartbeat response, and a topic may have been created during
+  // this delay.
   const current = call.find();
   const { image } = current.ok ? current.value : host;
   return ok({ epoch: answer.value.epoch, assigned: namedPartitions(image, assigned), heartbeatMs });
@@ -114,8 +117,9 @@ export async function handleCommit(
 ): CoordinatorResult<PartitionResult<object>[]> {
   const found = findOffsets(call.host.image, offsets);
   if (!found.ok) return found;
-  // A group member can commit only offsets of its assigned partitions. These partitions exist, even if the metadata of
-  // this node does not contain them yet. A client that is not a member can name any partition.
+  // Only the partitions of a non-member need this check. A group member can commit offsets only for its assigned
+  // partitions. These partitions exist, even if the metadata of this node does not contain them yet. A client that is
+  // not a member can name any partition.
   const missing =
     member === undefined ? found.value.find((place) => !partitionExists(call.host.image, place)) : undefined;
   if (missing !== undefined)
@@ -373,7 +377,7 @@ function ownedPartitions(image: MetadataImage, { members, state }: Group): (read
   ];
 }
 
-/** Returns the partitions that are or will be assigned to a member, and the partitions with a committed offset. */
+/** Returns all partitions that have a committed offset, or that are or will be assigned to a member. */
 function partitionsOfGroup(image: MetadataImage, group: Group): ReadonlyMap<TopicId, ReadonlySet<number>> {
   const targets = Array.from(group.members.values(), ({ target }) => target);
   const owned = ownedPartitions(image, group).map(([, partitions]) => partitions);
@@ -381,8 +385,8 @@ function partitionsOfGroup(image: MetadataImage, group: Group): ReadonlyMap<Topi
 }
 
 /**
- * Describes the partitions of a group with their committed offsets. The log end offsets and the lag are missing, and
- * `lag.ts` adds them.
+ * Describes the partitions of a group with their committed offsets. `lag.ts` adds the log end offsets and the lag
+ * later.
  */
 function partitionReplies(image: MetadataImage, group: Group): GroupPartitionDescription[] {
   const owners = new Map<string, string>();

@@ -83,8 +83,8 @@ async function findTarget(
     case 'offset':
       return within(to.offset);
     case 'shift':
-      // If the group has no committed offset, the function adds `to.by` to the first offset of the partition, because a
-      // group without committed offsets starts there.
+      // If the group has no committed offset, the function adds `to.by` to the first offset of the partition. The group
+      // would start reading at that offset.
       return within((committed ?? first) + to.by);
     case 'at-time':
       return (await findOffset(context, place, { type: 'at-time', timestampMs: to.wallMs })) ?? end;

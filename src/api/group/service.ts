@@ -1,6 +1,6 @@
 /**
- * odradek.v1.GroupService: handles the requests of group members and of operators on any node. The node that receives
- * the call computes the lag, because the coordinator does not know the log end offsets of the partitions.
+ * odradek.v1.GroupService: handles the requests of group members and of operators on any node. The called node computes
+ * the lag, because the coordinator does not know the log end offsets of the partitions.
  */
 import type { GroupId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -64,10 +64,10 @@ import { planReset } from './reset-offsets.ts';
 
 export const groupServiceName = 'odradek.v1.GroupService';
 
-/** Maximum size of a request. A request with all partitions of the largest allowed group is smaller than this limit. */
+/** Maximum size of a request. The limit is large enough for all partitions of the largest allowed group. */
 const requestBytesMax = 1024 * 1024;
 /**
- * Maximum time to wait for the leaders of the partitions. Without a response of the leader, the lag of a partition is
+ * Maximum time to wait for the leaders of the partitions. If a leader does not respond, the lag of its partitions is
  * unknown.
  */
 const lagWaitMsMax = 2000;
@@ -140,7 +140,7 @@ export function groupService(options: GroupServiceContext): Service {
   };
 }
 
-/** A client could otherwise change the offsets in the open transaction of another user. */
+/** Without this error, a client could change the offsets in the open transaction of another user. */
 const producerFromClient = atField(
   'invalid-request',
   'producer_id',
@@ -155,13 +155,14 @@ async function heartbeat(
   const known = options.metadata.find();
   if (!known.ok) return known;
   const { image } = known.value;
-  // The error of the coordinator for an unknown name would show which topics exist.
+  // If the request selects a topic by name, an ACL check is needed. Otherwise, the coordinator's error for an unknown
+  // name would reveal which topics exist.
   const ownedByName = request.owned.filter(({ topicId }) => topicId === undefined);
   const subscribed = checkSubscription(context, image, request.member?.topics ?? []);
   const allowed = subscribed.ok ? checkTopics(context, image, ownedByName) : subscribed;
   const reply = allowed.ok ? await callCoordinator(options, context, heartbeatMethod, request) : allowed;
   if (!reply.ok) return reply;
-  // A client can send the id of another member.
+  // The assignment is filtered, because a client can send the id of another member.
   const assigned = reply.value.assigned.filter(({ topic }) => canDescribe(context, image, topic));
   return ok({ ...reply.value, assigned });
 }
@@ -216,8 +217,9 @@ async function getGroup(
 }
 
 /**
- * A client that can describe a group must not learn the names and offsets of topics that it cannot describe. `name` is
- * empty if the coordinator does not know the topic, for example because the topic was deleted.
+ * The permission to describe a group does not apply to the topics of the group. A client may see the name and the
+ * offsets of a topic only if it may describe that topic. `name` is empty if the coordinator does not know the topic,
+ * for example because the topic was deleted.
  */
 function canDescribe({ identity }: RequestContext, image: MetadataImage, name: string): boolean {
   return name === '' || canDescribeTopic(identity, image, name);
@@ -286,14 +288,14 @@ const listMethod: LeaderMethod<ListGroupsRequest, ListGroupsResponse> = {
 type GroupList = readonly (GroupListing & { readonly name: GroupId })[];
 
 /**
- * After the node has returned the first page of a list, it keeps the list for this time, and returns the following
- * pages from this list.
+ * After the node has returned the first page of a list, it caches the list for this long. The following pages come from
+ * the cache.
  */
 const listMsMax = 30_000;
-/** Maximum number of groups in a list that the node keeps. Longer lists would need too much memory. */
+/** Maximum number of groups in a cached list. Longer lists would need too much memory. */
 const keptGroupsMax = 20_000;
 
-/** Keeps the latest list, because the node needs much processor time to collect the groups from all coordinators. */
+/** Caches the latest list, because the node needs much processor time to collect the groups from all coordinators. */
 class LatestGroupList {
   readonly #clock: Clock;
   #latest: { readonly key: string; readonly createdAtMs: number; readonly groups: GroupList } | undefined;

@@ -33,7 +33,7 @@ import type { AdmittedCall, Method, ServiceHost } from '../server/services.ts';
 import { requestFieldsMax, undecodable } from '../server/methods.ts';
 
 const subscriptionsMax = partitionsPerRequestMax;
-/** Maximum number of reads of one stream that are running or have unsent batches. */
+/** Maximum number of unfinished reads per stream. A read is finished when its batches have been sent. */
 const readsMax = 2;
 const spareBuffersMax = 16;
 
@@ -72,7 +72,7 @@ class FetchStream implements StreamHandlers, OpenStream {
   readonly #call: AdmittedCall;
   readonly #host: ServiceHost;
   readonly #subscriptions = new Map<string, Subscription>();
-  /** Subscriptions that may have new records, in the order of their next reads. */
+  /** Subscriptions that may have new records, in the order in which the stream will read them. */
   readonly #readable = new Set<Subscription>();
   #replies: Reply[] = [];
   #readsRunning = 0;
@@ -140,7 +140,7 @@ class FetchStream implements StreamHandlers, OpenStream {
     if (this.#isClosed) return;
     const partition = { topicId: request.topicId, partition: request.partition };
     this.#end(this.#subscriptions.get(nameOf(partition)));
-    // A failed subscription counts towards the limit until its error is sent, because the error also uses memory.
+    // A failed subscription counts towards the limit until its error is sent. The waiting error also uses memory.
     if (this.#subscriptions.size + this.#replies.length >= subscriptionsMax) return this.refuse(tooManySubscriptions);
     const subscription: Subscription = { request, partition, from: request.from, pending: undefined, isOver: false };
     this.#subscriptions.set(nameOf(partition), subscription);

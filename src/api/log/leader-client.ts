@@ -1,6 +1,6 @@
 /**
- * Calls the broker that leads a partition, on behalf of a client of this node. `LeaderClient` repeats a call until it
- * succeeds or times out, because leaders change. Therefore `LeaderClient` sends only requests that are safe to repeat.
+ * Calls the broker that leads a partition, on behalf of a client of this node. `LeaderClient` retries a call until it
+ * succeeds or times out, because the leader can change. All requests that it sends must therefore be safe to repeat.
  */
 import { errorCodes, type ErrorAction } from '../../base/errors.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -49,11 +49,11 @@ interface LeaderClientOptions {
 
 export interface LeaderMethod<Request, Reply> extends NodeMethod<Request, Reply> {
   /**
-   * The ACLs must allow the client to perform this operation on the topic. Only the node that the client has called
-   * checks the ACLs.
+   * The ACLs must allow the client to perform this operation on the topic. The ACLs are checked only on the node that
+   * the client has called.
    */
   readonly operation?: AclOperation;
-  /** The quota of the user that applies to the method, and the bytes that count towards this quota. */
+  /** Selects the user quota for this method, and the bytes that count towards the quota. */
   readonly transfer?: {
     readonly direction: TransferDirection;
     readonly bytesOf: (request: Request, reply: Reply) => number;
@@ -65,7 +65,8 @@ export interface LeaderCall<Request> {
   readonly context: RequestContext;
   readonly partition: PartitionRef;
   /**
-   * Creates a new request for each attempt, because the broker of this node keeps and changes the bytes of a request.
+   * Creates a new request for each attempt, because the local broker takes ownership of the bytes of a request and
+   * modifies them.
    */
   readonly makeRequest: (remainingMs: number) => Request;
   /** Deadline on the monotonic clock of this node. */
@@ -93,7 +94,7 @@ export class LeaderClient {
     return this.#repeat(method, call, (leader) => this.callBroker(method, leader, call));
   }
 
-  /** Sends a request for a single partition to a method that accepts several partitions. */
+  /** Calls a multi-partition method with a request for a single partition. */
   callForPartition<Request, Value>(
     method: LeaderMethod<Request, readonly PartitionResult<Value>[]>,
     call: LeaderCall<Request>,
@@ -170,8 +171,8 @@ export class LeaderClient {
       const { action } = errorCodes[reply.problem.error];
       isUncertain ||= action === 'resolve-outcome';
       const isLate = clock.monotonicMs() + retryMs >= deadlineMs || context.cancelled.aborted || nodes.isClosed;
-      // If one of the attempts may have written the records, the client must not get the error of the last attempt,
-      // because this error can mean that nothing was written.
+      // If any attempt may have written the records, the client must get an unknown outcome. The error of the last
+      // attempt could wrongly suggest that nothing was written.
       if (isLate || !retriedActions.has(action)) return isUncertain ? refused(outcomeUnknown(reply.problem)) : reply;
       await delay(clock, retryMs);
     }

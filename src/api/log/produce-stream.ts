@@ -16,10 +16,10 @@ import { requestFieldsMax, undecodable } from '../server/methods.ts';
 
 const requestsWaitingMax = 4096;
 /**
- * The node normally returns the flow-control credit of a request when the request arrives, so that the client can send
- * the next request before it gets the response. If the requests without a response together have more bytes than this
- * limit, the node returns no more credit until it has sent responses. The client library has fewer bytes in flight than
- * this limit plus the flow-control window, so it never waits for credit.
+ * The node normally gives back the flow-control credit as soon as a request arrives. The client can then send its next
+ * request without waiting for the response. If the unanswered requests together exceed this limit, the node holds back
+ * the credit until it has sent responses. The client library never waits for credit: its bytes in flight stay below
+ * this limit plus the flow-control window.
  */
 export const aheadBytesMax = 2 * 1024 * 1024;
 
@@ -68,7 +68,7 @@ class ProduceStream implements StreamHandlers, OpenStream {
   readonly #options: LogServiceContext;
   readonly #call: AdmittedCall;
   readonly #host: ServiceHost;
-  /** Responses that wait for flow-control credit of the client. */
+  /** Responses that cannot be sent until the client grants flow-control credit. */
   readonly #responses = new RingQueue<Response>(requestsWaitingMax);
   readonly #credit: RequestCredit;
   #waiting = 0;

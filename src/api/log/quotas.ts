@@ -1,9 +1,9 @@
 /**
- * Quotas of users. Each node enforces them separately. The node delays the responses to a user that writes or reads too
- * many bytes per second. A client has a limited number of bytes in flight, so a delayed response also slows down the
- * next requests of this client. A client can avoid the delay, for example by cancelling its calls. The node therefore
- * transfers no more records for a user that is far above its quota. The node rejects calls that exceed the quotas for
- * requests or connections.
+ * Quotas of users. Each node enforces them separately. If a user writes or reads too many bytes per second, the node
+ * delays the responses. A client has a limited number of bytes in flight, so a delayed response also slows down the
+ * next requests of this client. A client can avoid the delay, for example by cancelling its calls. So if a user is far
+ * above its quota, the node stops writing or reading records for this user. If a call exceeds the quota for requests or
+ * connections, the node rejects the call.
  */
 import { RateLimits } from '../../base/rate-limits.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -25,11 +25,11 @@ type Client = Pick<RequestContext, 'identity' | 'peer'>;
 type Requester = Pick<RequestContext, 'identity'>;
 type Quotas = Pick<MetadataImage, 'quotas'>;
 
-/** The functions that handle produce and fetch requests report the transferred bytes to this interface. */
+/** The handlers of produce and fetch requests report the transferred bytes to this interface. */
 export interface TransferQuotas {
   /**
-   * Returns an error if the user is so far above its quota that the longest delay of a response is not enough. The node
-   * then must not write or read records for this user.
+   * Returns an error if the user is so far above its quota that even the maximum delay is too short. In that case, the
+   * node must not write or read records for this user.
    */
   findProblem(requester: Requester, image: Quotas, direction: TransferDirection): ApiProblem | undefined;
   /** The promise resolves when the node may send the response. Returns undefined if the response needs no delay. */
@@ -37,8 +37,8 @@ export interface TransferQuotas {
 }
 
 /**
- * A user can use up its quota for this time at once. For example, with a quota of 1 MB per second, the node does not
- * delay the first megabyte.
+ * Size of a burst, in milliseconds of quota. For example, with a quota of 1 MB per second, the node does not delay the
+ * first megabyte.
  */
 const burstMs = 1000;
 /** Maximum delay of a response. After a longer delay, clients would assume that the node does not respond. */
@@ -78,15 +78,18 @@ export class UserQuotas implements TransferQuotas {
     return this.#delayMs(requestKey(identity.name), 1 / requestsPerSecond, burstMs + delayMsMax);
   }
 
-  /** Counts an operation that uses the quota for `seconds`. Returns the delay of its response, at most `delayMsMax`. */
+  /**
+   * Counts an operation that costs `seconds` seconds of the quota. Returns the delay for its response, which is at most
+   * `delayMsMax`.
+   */
   #delayMs(key: string, seconds: number, rememberedMs: number): number {
     const usedMs = this.#limits.use(key, { costMs: 1000 * seconds, nowMs: this.#clock.monotonicMs(), rememberedMs });
     return Math.max(0, Math.min(usedMs - burstMs, delayMsMax));
   }
 
   /**
-   * Returns the reason if the node refuses the call of the client. Otherwise, the caller of this method must call
-   * `disconnect` when the call of the client has ended.
+   * Returns an error if the node refuses the request. After a success, the caller must call `disconnect` when the
+   * request has ended.
    */
   beginCall(client: Client, image: Quotas): Result<void, ApiProblem> {
     const { identity } = client;
@@ -126,7 +129,10 @@ function quotaOf(user: string, { quotas }: Quotas): Quota | undefined {
   return quotas.size === 0 ? undefined : (quotas.get(user) ?? quotas.get(everyUser));
 }
 
-/** The key of the bucket contains the rate, so that a user need not wait for an old quota after a change. */
+/**
+ * The key of the bucket contains the rate, so a changed quota gets a new bucket, and delays from the old quota no
+ * longer apply.
+ */
 function byteLimitOf({ identity }: Requester, image: Quotas, direction: TransferDirection) {
   if (identity?.type !== 'client') return undefined;
   const bytesPerSecond = quotaOf(identity.name, image)?.[`${direction}BytesPerSecond`];

@@ -40,7 +40,7 @@ import type { TransferQuotas } from './quotas.ts';
 import type { LogMetrics } from './traffic.ts';
 
 interface TopicRules {
-  /** Name of an internal topic, to which clients cannot write; undefined for other topics. */
+  /** The topic name if the topic is internal, and otherwise undefined. Clients cannot write to internal topics. */
   readonly internalName: string | undefined;
   readonly batchBytesMax: number;
   readonly isAppendTime: boolean;
@@ -126,23 +126,23 @@ export interface LogServiceContext {
 export const waitMsMax = 30_000;
 export const partitionBytesDefault = 1024 * 1024;
 /**
- * Approximate maximum number of bytes that a fetch reads to find aborted transactions in the log. If a transaction is
- * longer, the client needs several fetches, and other clients can read between these fetches.
+ * Approximate maximum number of bytes that a fetch scans for aborted transactions. For a longer transaction, the client
+ * needs several fetches. Between them, the broker can serve other clients.
  */
 const searchBytesMax = 4 * 1024 * 1024;
 /**
- * The metadata of this node may not contain the latest producer ids yet. If a producer id exceeds all ids in the
- * metadata by this number or more, the id was never assigned.
+ * The metadata of this node may not contain the latest producer ids yet. But an id counts as never assigned if it
+ * exceeds the highest known id by at least this number.
  */
 const producerIdsAheadMax = 1_000_000;
 /**
- * Maximum decompressed size of a produce request to compacted topics: this fixed number, plus `decompressedRatioMax`
- * times the compressed size. Decompression blocks the event loop, and must finish before the next batch, because
- * batches keep their order.
+ * A produce request to compacted topics may expand to this size, plus `decompressedRatioMax` times its compressed size.
+ * The limit is needed because decompression blocks the event loop. Decompression cannot pause, because the batches must
+ * keep their order.
  */
 const decompressedFreeBytes = 4 * 1024 * 1024;
 const decompressedRatioMax = 20;
-/** Part of the maximum response size that is reserved for all fields except the batches. */
+/** Part of the maximum response size that is reserved for the fields other than the batches. */
 const responseRoomBytes = 256 * 1024;
 
 export interface LogCall extends LogServiceContext {
@@ -151,8 +151,8 @@ export interface LogCall extends LogServiceContext {
 }
 
 /**
- * Returns the time on the monotonic clock at which the request times out, or the gRPC deadline of the client if this
- * deadline is earlier.
+ * Returns the earlier of two times on the monotonic clock: the end of the request's timeout, and the client's gRPC
+ * deadline.
  */
 export function deadlineOf({ clock, context }: LogCall, timeoutMs: number | undefined): number {
   const latest = clock.monotonicMs() + Math.min(timeoutMs ?? waitMsMax, waitMsMax);
@@ -177,8 +177,8 @@ export function producedBytes(partitions: readonly Pick<ProduceRequest['partitio
 
 /**
  * After these errors, the broker tries to write the batch again. If the previous transaction of a producer is still
- * ending, the partition rejects the first batch of the next transaction. Because this batch is then missing, the
- * partition also rejects the following batches of the producer.
+ * being completed, the partition rejects the first batch of the next transaction. This leaves a gap in the sequence
+ * numbers, so the partition also rejects the following batches.
  */
 const waitTypes: ReadonlySet<string> = new Set(['transaction-ending', 'out-of-order-sequence']);
 const waitsMax = 5;
@@ -255,7 +255,8 @@ interface BatchToWrite extends Pick<ProduceRequest, 'transactionalId'> {
 
 /**
  * The ACLs contain transactional ids, but a partition knows only producer ids. Without a check by the coordinator, a
- * client could send its own transactional id with the producer id of an open transaction of another user.
+ * client could write into another user's open transaction. It would only have to combine its own transactional id with
+ * that user's producer id.
  */
 function needsOwnerCheck(
   { host, context }: LogCall,
@@ -349,15 +350,15 @@ function prepareBatch(
   const checked = checkProducedBatch(ownedBatch, rules);
   if (!checked.ok) return batchProblem(checked.problem);
   const { producerId: id, isTransactional } = checked.value;
-  // The broker sends the id to the transaction coordinator once for each batch of the request.
+  // The length is limited, because the broker sends the transactional id to the coordinator once for each batch.
   const lengthMax = transactionLimits.transactionalIdLengthMax;
   if (isTransactional && transactionalId.length > lengthMax)
     return { error: 'invalid-request', message: `the transactional id is longer than ${lengthMax} characters` };
   const allowed = isTransactional ? checkTransactionalId(context, image, transactionalId) : ok(undefined);
   if (!allowed.ok) return allowed.problem;
-  // The metadata of this broker may lack the latest producer ids, but an id that is much higher than the ids in the
-  // metadata was never assigned. If the metadata contains no ids yet, the function uses the current time, because the
-  // producer ids of a new cluster begin at the current time in milliseconds.
+  // The metadata of this broker may lack the latest producer ids, so only a much higher id is rejected. In a new
+  // cluster, the first producer id is the current time in milliseconds. So if the metadata contains no ids yet, the
+  // function compares the id with the current time.
   const assignedBelow = image.nextProducerId === 0 ? nowMs : image.nextProducerId;
   if (id >= assignedBelow + producerIdsAheadMax)
     return { error: 'unknown-producer', message: `producer id ${id} was never assigned; call InitProducer` };
@@ -386,7 +387,7 @@ function findKeyProblem(header: BatchHeader, decompression: { remainingBytes: nu
   if (remainingBytes <= 0) return tooManyDecompressedBytes;
   const freeBytes = Math.min(remainingBytes, bytesMax);
   const keyed = checkKeyedRecords(header, { freeBytes, ratioMax: 1, bytesMax: freeBytes });
-  // If a batch is invalid, the number of its decompressed bytes is unknown, so the function assumes that the batch has
+  // If a batch is invalid, the number of its decompressed bytes is unknown. The function assumes that the batch has
   // used the whole limit.
   decompression.remainingBytes = keyed.ok ? remainingBytes - keyed.value : 0;
   if (keyed.ok) return undefined;
@@ -402,7 +403,7 @@ const tooManyDecompressedBytes: PartitionError = {
     'the decompressed batches of this request are too large for a compacted topic; send this batch in its own request',
 };
 
-/** Returns the maximum size of the batches in one response; 0 if the user is far above its quota. */
+/** Returns the maximum size of the batches in one response. The size is 0 if the user is far above its quota. */
 export function batchesBytesMax({ messageBytesMax, quotas, context, host }: LogCall): number {
   if (quotas.findProblem(context, host.image, 'fetch') !== undefined) return 0;
   return Math.max(1, messageBytesMax - responseRoomBytes);
@@ -413,8 +414,8 @@ export function newSearchLimit(isCancelled: () => boolean): SearchLimit {
 }
 
 /**
- * Returns the offset up to which the client can read, or undefined if the leader was just elected and does not know
- * this offset yet.
+ * Returns the offset up to which the client can read. Returns undefined if a newly elected leader does not know this
+ * offset yet.
  */
 export function readableEnd(
   isolation: IsolationLevel | undefined,

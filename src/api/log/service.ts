@@ -116,8 +116,8 @@ const noProducerId: ApiProblem = {
 };
 
 /**
- * Reads batches from several partitions. If the partitions have fewer new bytes than `bytesMin`, the fetch waits for
- * new records, but not longer than `maxWaitMs`.
+ * Reads batches from several partitions. If the partitions have fewer new bytes than `bytesMin`, the fetch waits up to
+ * `maxWaitMs` for new records.
  */
 export async function fetch(call: LogCall, request: FetchRequest): Promise<PartitionResult<FetchResult>[]> {
   const results = await fetchWhenReady(call, request);
@@ -141,7 +141,7 @@ async function fetchWhenReady(call: LogCall, request: FetchRequest): Promise<Par
   if (isDone || waitMs <= 0 || isCancelled()) return first;
   const deadlineMs = Math.min(clock.monotonicMs() + waitMs, context.deadlineAtMs ?? Infinity);
   const waiting = request.partitions.flatMap((partition, at) => {
-    // The first read has returned all records below this offset, so the node waits for records from this offset on.
+    // The first read has returned all records below this offset, so the node waits for records at this offset or above.
     const end = readableEnd(request.isolation, first[at]) ?? partition.from;
     const from = end > partition.from ? end : partition.from;
     const handle = findPartitionHandle(call, partition, 'read');
@@ -247,8 +247,8 @@ export async function deleteRecords(
     partitions.map(async ({ before, ...place }): Promise<PartitionResult<DeleteRecordsResult>> => {
       const handle = findPartitionHandle(call, place, 'delete');
       if (!handle.ok) return { ...place, problem: handle.problem };
-      // Clients cannot delete records of internal topics, because these records contain, for example, the committed
-      // offsets of all groups. An ACL for all topics would otherwise allow the deletion.
+      // Clients cannot delete records of internal topics, which store data such as the committed offsets of all groups.
+      // Without this check, an ACL for all topics would allow the deletion.
       const name = host.image.topics.get(place.topicId)?.name ?? '';
       if (isInternalTopic(name))
         return { ...place, problem: internalTopicProblem(name, 'its records cannot be deleted') };

@@ -1,5 +1,5 @@
 /**
- * Finds the topics that a client names, and creates missing topics if `auto.create.topics.enable` allows it.
+ * Finds the requested topics by name, and creates missing topics if `auto.create.topics.enable` allows it.
  */
 import { ok, refused, type Result } from '../../base/result.ts';
 import { configsSetOn, configValue } from '../../metadata/configs.ts';
@@ -17,8 +17,8 @@ const configName = 'auto.create.topics.enable';
 const cluster = { scope: 'cluster' } as const;
 
 /**
- * Returns true if the node creates missing topics. `nodeSetting` is the value of `topics.create_on_first_use`, an old
- * setting that applies only while the config `auto.create.topics.enable` is not set.
+ * Returns true if the node creates missing topics. `nodeSetting` is the value of `topics.create_on_first_use`. This old
+ * setting applies only if the config `auto.create.topics.enable` is not set.
  */
 export function createsTopics(image: MetadataImage, nodeSetting: boolean | undefined): boolean {
   if (nodeSetting !== undefined && !configsSetOn(image, cluster).has(configName)) return nodeSetting;
@@ -35,8 +35,8 @@ export async function createMissingTopics(
   let metadataRevision = image.revision;
   for (const name of names) {
     if (image.topicIdsByName.has(name)) continue;
-    // `image` contains only topics that the client can describe. If the client cannot describe the topic, the topic may
-    // already exist, so the client gets an error.
+    // `image` omits the topics that the client is not allowed to describe, so a missing topic may still exist. A client
+    // without the describe permission gets an error.
     const visible = checkAccess(context, image, { operation: 'describe', resource: 'topic', name });
     if (!visible.ok) return visible;
     if (placementBrokers(image).length === 0) return refused(noBrokerYet);
@@ -103,8 +103,7 @@ export async function readLatestMetadata(
 }
 
 /**
- * Finds a topic by its name in the latest metadata, because a client may have just deleted the topic or created it
- * again.
+ * Finds a topic by its name. Uses the latest metadata, because a client may have just deleted or re-created the topic.
  */
 export async function findNamedTopic(
   { metadata, clock, topicsOnFirstUse }: NamedTopicOptions,

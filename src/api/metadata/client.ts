@@ -19,7 +19,7 @@ import { checkCommand } from './command-access.ts';
 import { findLevelProblem, metadataProblem, requestIdReused, unknownTopic, type FieldPaths } from './problems.ts';
 
 /**
- * Clients can change the configs of internal topics, but cannot create or delete internal topics or add partitions to
+ * Clients can change the configs of internal topics. They cannot create or delete these topics, or add partitions to
  * them.
  */
 export function findInternalTopicProblem(image: MetadataImage, command: MetadataCommand): ApiProblem | undefined {
@@ -46,8 +46,8 @@ export function internalTopicProblem(name: string, next: string): ApiProblem {
 }
 
 /**
- * Rejects configs of a group until the feature `metadata` has the level `groupConfigsLevel`. Before this level, the
- * controller may ignore the name of the group, and change the configs of the cluster.
+ * Rejects group configs until the feature `metadata` reaches the level `groupConfigsLevel`. Below this level, the
+ * controller might ignore the group name and change the cluster configs instead.
  */
 function findScopeProblem(image: MetadataImage, command: MetadataCommand): ApiProblem | undefined {
   if (command.type !== 'update-configs' || command.resource.scope !== 'group') return undefined;
@@ -116,7 +116,7 @@ export class MetadataClient {
     return image.ok ? ok(visibleTo(identity, image.value)) : refused(revisionProblem(image.problem, wanted));
   }
 
-  /** Waits until the metadata of this node has the revision, but at most `waitMs`. */
+  /** Waits at most `waitMs` until the metadata of this node has reached the revision. */
   async waitForRevision(
     { deadlineAtMs }: Pick<RequestContext, 'deadlineAtMs'>,
     revision: LogIndex,
@@ -175,7 +175,10 @@ export class MetadataClient {
     return ok({ answer: answer as Extract<MetadataAnswer, { type: Type }>, revision });
   }
 
-  /** Returns true when `count` brokers are active, and false after a timeout or if too few brokers are registered. */
+  /**
+   * Returns true as soon as `count` brokers are active. Returns false after a timeout, or if too few brokers are
+   * registered.
+   */
   async #waitForActiveBrokers(
     quorum: MetadataQuorum,
     count: number,
@@ -183,8 +186,8 @@ export class MetadataClient {
     waitMs: number,
   ): Promise<boolean> {
     const untilMs = this.#clock.monotonicMs() + waitMs;
-    // The controller can know the state of the brokers before this node does. The loop therefore checks each new
-    // revision of the metadata until enough brokers are active.
+    // This node can learn the broker states later than the controller. The loop therefore checks each new revision of
+    // the metadata until enough brokers are active.
     for (let next = fromRevision; ;) {
       const image = await quorum.waitUntilRevision(next, Math.max(0, untilMs - this.#clock.monotonicMs()));
       if (!image.ok || image.value.brokers.size < count) return false;
@@ -205,7 +208,10 @@ function revisionProblem(problem: RevisionProblem, wanted: LogIndex): ApiProblem
   };
 }
 
-/** Returns the error for a topic that `read` has not returned: the client has no permission, or the topic does not exist. */
+/**
+ * Returns the error for a topic that is missing in the result of `read`. Either the client has no permission, or the
+ * topic does not exist.
+ */
 export function missingTopic(context: RequestContext, image: MetadataImage, topic: TopicRef): ApiProblem {
   if (topic.by === 'id') return unknownTopic(topic);
   const checked = checkAccess(context, image, { operation: 'describe', resource: 'topic', name: topic.name });

@@ -16,11 +16,11 @@ export function checkCommand(
   image: MetadataImage,
   command: MetadataCommand,
 ): Result<void, ApiProblem> {
-  // As in Kafka, the permission to create topics in the cluster applies to all topics.
+  // As in Kafka, the permission `create` on the cluster allows a client to create any topic.
   if (command.type === 'create-topic' && isAllowed(context.identity, image, clusterAccess('create')))
     return ok(undefined);
   const topic = 'topic' in command ? command.topic : undefined;
-  // ACLs contain the names of topics, so the node cannot check the ACLs of a topic whose name is unknown.
+  // ACLs contain the names of topics, so the node cannot check the ACLs for an unknown topic id.
   if (context.identity?.type === 'client' && topic?.by === 'id' && !image.topics.has(topic.topicId))
     return refused(unknownTopic(topic));
   for (const access of accessesOf(image, command)) {

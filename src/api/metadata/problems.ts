@@ -152,8 +152,8 @@ function configProblem(problem: ConfigRefusal, paths: FieldPaths): ApiProblem {
 }
 
 /**
- * Returns an error if the feature `metadata` has a lower level than `level`. `what` names the method, field or change
- * that needs this level.
+ * Returns an error if the feature `metadata` has a lower level than `level`. The parameter `what` names the method,
+ * field or change that needs this level.
  */
 export function findLevelProblem(image: MetadataImage, level: number, what: string): ApiProblem | undefined {
   const checked = checkMetadataLevel(image, level);
@@ -310,7 +310,7 @@ export function requestIdReused(requestId: string): ApiProblem {
 }
 
 /**
- * The text `why` must not contain the name of the field, because the command line uses another name for the same value.
+ * The parameter `why` must not contain the field name, because the command line has a different name for this field.
  */
 export function atField(error: ApiProblem['error'], field: string, why: string): ApiProblem {
   return { error, message: why, metadata: { field }, violations: [{ field, description: why }] };

@@ -66,7 +66,7 @@ export function metadataService(options: MetadataServiceOptions): Service {
 }
 
 /**
- * Returns an error if the client has no permission to describe a requested topic. Without this error, the response
+ * Returns an error if the client has no permission to describe a requested topic. Without this check, the response
  * would say that the topic does not exist.
  */
 function hiddenTopic(

@@ -30,10 +30,7 @@ import { unaryMethod } from '../server/methods.ts';
 
 export const topicServiceName = 'odradek.v1.TopicService';
 
-/**
- * Maximum size of a request. A request with all replica assignments of the largest allowed topic is smaller than this
- * limit.
- */
+/** Maximum size of a request. The limit is large enough for all replica assignments of the largest allowed topic. */
 const requestBytesMax = 1024 * 1024;
 
 export const updatePaths: FieldPaths = {

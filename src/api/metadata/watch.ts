@@ -1,7 +1,7 @@
 /**
- * MetadataService/WatchMetadata: sends the addresses of all brokers and the leaders of all partitions, and then every
- * change. A watch stores only the ids of changed objects, so a slow client uses little memory and gets only the latest
- * state of an object.
+ * MetadataService/WatchMetadata: sends the addresses of all brokers and the leaders of all partitions. After that, it
+ * sends every change. A watch stores only the ids of changed objects. A slow client therefore uses little memory and
+ * gets only the latest state of an object.
  */
 import { describeIdentity } from '../../base/identity.ts';
 import type { BrokerId, TopicId } from '../../base/ids.ts';
@@ -31,13 +31,13 @@ interface ChangedIds {
 
 const watchersMax = 256;
 /**
- * The node remembers at least this number of changes. A client that connects again gets the changes that it has missed.
+ * The node remembers at least this number of changes. After a reconnect, a client gets the changes that it has missed.
  * If the node does not remember all of them, the client gets all metadata.
  */
 const recentChangesMax = 1000;
 /**
- * If more objects than this number have changed before the client can receive the changes, the client gets all
- * metadata.
+ * Maximum number of changed objects that can wait for a slow client. Above this number, the client gets all metadata
+ * instead.
  */
 const changedIdsMax = 10_000;
 /** Maximum number of topics and partitions in one response, so that the response fits into one gRPC message. */
@@ -74,8 +74,8 @@ class RecentMetadataChanges {
   }
 
   /**
-   * Returns the ids of the objects that have changed after `revision`, or undefined if the list no longer contains all
-   * these changes.
+   * Returns the ids of the objects that have changed after `revision`. Returns undefined if some of these changes are
+   * no longer in the list.
    */
   since(revision: LogIndex): ChangedIds | undefined {
     if (revision < this.#completeAfter) return undefined;
@@ -96,15 +96,13 @@ class MetadataWatch implements ResponseSender {
   readonly onEnd: () => void;
   /** The name of the user. If the client has no credentials, this is the address of the client. */
   readonly user: string;
-  /**
-   * Source of the metadata; undefined until this node has received the metadata revision that the client already knows.
-   */
+  /** Source of the metadata. It is undefined until this node has reached the client's revision. */
   #quorum: MetadataQuorum | undefined;
   readonly #brokers = new Set<BrokerId>();
   readonly #topics = new Set<TopicId>();
   /**
-   * Progress while the watch sends all metadata; undefined while it sends only changes. `next` is the first topic of
-   * the next message.
+   * The position of the watch while it sends all metadata. The field is undefined while the watch sends only changes.
+   * `next` is the first topic of the next message.
    */
   #whole: { next: TopicId | undefined; isBegun: boolean } | undefined;
   #isUpToDate = false;
@@ -154,7 +152,7 @@ class MetadataWatch implements ResponseSender {
     this.#isUpToDate = false;
   }
 
-  /** If a topic changes after the watch has sent the topic, the watch sends the topic again. */
+  /** If a topic changes after it was sent, the watch sends it again. */
   #nextOfAll(image: MetadataImage, whole: { next: TopicId | undefined; isBegun: boolean }): Partial<MetadataChange> {
     const isRestart = !whole.isBegun;
     const topics: TopicLocation[] = [];
@@ -244,8 +242,8 @@ export class MetadataWatches {
   }
 
   /**
-   * Ends a watch of the user with the most watches. A user with many watches can therefore not block other users.
-   * Returns false, and ends no watch, if `user` would have the most watches after the new watch.
+   * Ends one watch of the user that has the most watches, so that one user cannot block the others. Does nothing and
+   * returns false if the new watch would give `user` the most watches.
    */
   #makeRoomFor({ user }: MetadataWatch): boolean {
     const counts = new Map<string, number>();

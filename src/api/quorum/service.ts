@@ -46,8 +46,8 @@ export function quorumService(view: QuorumView): Service {
       : refused(problem);
   };
   /**
-   * Handles a request with `validate_only`. If the client sends the request later without `validate_only`, the request
-   * can still fail, because the voters may have changed.
+   * Handles a request with `validate_only`. The real request can still fail later, because the voters may change in the
+   * meantime.
    */
   const validate = (findProblem: (voters: QuorumDescription['voters']) => QuorumRefusal | undefined) => {
     const quorum = view.describe();

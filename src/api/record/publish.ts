@@ -1,7 +1,7 @@
 /**
- * RecordService/Publish: combines records into batches and sends the batches to the leaders of their partitions. All
- * clients of this node share one producer id for each partition, because a partition remembers a limited number of
- * producers.
+ * RecordService/Publish: combines records into batches and sends the batches to the leaders of their partitions. A
+ * partition remembers a limited number of producers. So on this node, all clients of a user share one producer id per
+ * partition.
  */
 import { assert } from '../../base/assert.ts';
 import type { ErrorName } from '../../base/errors.ts';
@@ -78,7 +78,7 @@ export class PublishQueues {
     return published;
   }
 
-  /** Each user has its own queues, because the quota of a user delays all batches in the queue. */
+  /** Each user has its own queues, because a quota delay blocks all batches in a queue. */
   #queueOf({ place: { topicId, partition }, context: { identity } }: BatchToPublish): PublishQueue {
     const name = `${topicId}-${partition} ${identity?.type === 'client' ? identity.name : ''}`;
     const queue = this.#queues.get(name) ?? {
@@ -100,8 +100,8 @@ export class PublishQueues {
 
   async #send(queue: PublishQueue, batch: BatchToPublish): Promise<Result<Offset, ApiProblem>> {
     const published = await this.#sendOnce(queue, batch);
-    // After an error from `producerErrors`, the log does not contain the batch, so the node can send the batch again
-    // with a new producer id.
+    // After an error from `producerErrors`, the log does not contain the batch. The node can send it again with a new
+    // producer id.
     queue.isRejected = !published.ok && producerErrors.has(published.problem.error);
     return queue.isRejected ? this.#sendOnce(queue, batch) : published;
   }
@@ -245,8 +245,8 @@ function responseOf(
         : { partition, problem: problemAt(topic, partition, outcome.problem), offset: undefined };
   }
   const problems = records.flatMap(({ problem }) => problem ?? []);
-  // If no batch succeeded, but the outcome of one batch is unknown, the function returns the error `outcome-unknown`.
-  // After any other error, the client would assume that no record was written.
+  // If no batch succeeded, the whole request fails, and the error `outcome-unknown` takes precedence. With any other
+  // error, the client would assume that no record was written.
   const problem = problems.find(({ error }) => error === 'outcome-unknown') ?? problems[0];
   return problem !== undefined && problems.length === records.length ? refused(problem) : ok(records);
 }

@@ -1,6 +1,6 @@
 /**
- * RecordService/Read: reads records from one partition at a time, and sends them as fast as the client receives them.
- * With `follow`, the call waits at the end of each partition without keeping records in memory.
+ * RecordService/Read: reads records from one partition at a time, and sends them as fast as the client can receive
+ * them. With `follow`, the call waits at the end of each partition without keeping records in memory.
  */
 import { offset, type Offset } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -108,7 +108,7 @@ function outOfRange(topic: string, partition: number, start: Offset, latest: Off
 }
 
 const readBytesMax = 256 * 1024;
-/** Part of the maximum response size that is reserved for all fields except the records. */
+/** Part of the maximum response size that is reserved for the fields other than the records. */
 const responseRoomBytes = 64 * 1024;
 const followWaitMs = 5000;
 
@@ -130,8 +130,8 @@ export interface ReadProgress {
 }
 
 /**
- * A call of RecordService/Read or RecordService/Search. Both methods read records in the same way, but send different
- * responses.
+ * A call of RecordService/Read or RecordService/Search. Both methods read records in the same way, but they send
+ * different responses.
  */
 export interface RecordQuery {
   readonly request: ReadRequest;
@@ -139,8 +139,8 @@ export interface RecordQuery {
   /** The filter of a search. Without a filter, the client gets all records. */
   readonly matches?: (cursor: RecordCursor) => boolean;
   /**
-   * Encodes a response with the records of `page`. Returns undefined if the client needs no response yet. When all
-   * records were read, `isLast` is true and `page` is empty.
+   * Encodes a response with the records of `page`. Returns undefined if the client needs no response yet. After the
+   * last record, `isLast` is true and `page` is empty.
    */
   readonly encode: (page: ReadResponse, findProgress: () => ReadProgress, isLast: boolean) => Uint8Array | undefined;
   readonly onEnd: () => void;
@@ -173,9 +173,9 @@ class RecordStream implements ResponseSender, OpenStream {
   readonly #query: RecordQuery;
   readonly #call: StreamedCall<unknown>;
   #ranges: readonly PartitionReadRange[] = [];
-  /** Sum of the offsets at which the call began to read the partitions. */
+  /** Sum of the call's start offsets in all partitions. */
   #firstOffsets = 0;
-  /** Partitions that may have records that the call has not read yet, in the order of their next reads. */
+  /** Partitions that may have unread records, in the order in which the call will read them. */
   readonly #readable = new Set<PartitionReadRange>();
   #rangesOpen = 0;
   #pending: PendingBatches | undefined;
@@ -235,8 +235,8 @@ class RecordStream implements ResponseSender, OpenStream {
     const page = pages.take(this.#recordsLeft);
     if (page === undefined) {
       this.#pending = undefined;
-      // After compaction, the last offsets of a batch may have no record, so the read continues after the batch, and
-      // not after its last record.
+      // After compaction, the last offsets of a batch may have no record. The read therefore continues after the end of
+      // the batch, not after its last record.
       if (next > range.next) range.next = next;
       return this.#continue(range, hasMore);
     }
@@ -281,8 +281,8 @@ class RecordStream implements ResponseSender, OpenStream {
     const { rendering, follow, recordBytesMax } = request;
     const responseBytesMax = this.#options.log.messageBytesMax - responseRoomBytes;
     this.#isBusy = true;
-    // A new leader cannot return existing records immediately. Without `follow`, this fetch therefore waits for them.
-    // With `follow`, `#wait` waits for them.
+    // A new leader needs some time before it can return existing records. Without `follow`, this fetch waits for the
+    // records. With `follow`, the method `#wait` does the waiting.
     const maxWaitMs = follow ? 0 : followWaitMs;
     this.#fetch(range, maxWaitMs, readBytesMax)
       .then(async (read) => {

@@ -1,6 +1,6 @@
 /**
- * Converts records to text, JSON or bytes. If a value cannot be converted to the requested form, the record contains
- * the value in another form, and the reason.
+ * Converts records to text, JSON or bytes. If a value cannot be converted to the requested form, the result uses
+ * another form and gives the reason.
  */
 import type { TopicId } from '../../base/ids.ts';
 import { offset, offsetAfter, type Offset } from '../../base/positions.ts';
@@ -88,7 +88,7 @@ function headerOf(
   return { name: shown, value: textOf(`the header ${JSON.stringify(shown)}`, value) };
 }
 
-/** Returns at most the first `bytesMax` bytes, and never only a part of a UTF-8 character. */
+/** Returns at most the first `bytesMax` bytes. The function never splits a UTF-8 character. */
 function startOf(borrowedBytes: Uint8Array, bytesMax: number): Uint8Array {
   if (borrowedBytes.length <= bytesMax) return borrowedBytes;
   let end = bytesMax;
@@ -98,7 +98,7 @@ function startOf(borrowedBytes: Uint8Array, bytesMax: number): Uint8Array {
 }
 
 /**
- * Returns the maximum size of a field, so that the fields together have at most `bytesMax`. Only the longest fields are
+ * Returns a size limit for each field, so that all fields together fit into `bytesMax`. Only the longest fields are
  * shortened.
  */
 function findFieldBytesMax(sizes: readonly number[], bytesMax: number): number {
@@ -168,14 +168,14 @@ export interface PartitionReadRange {
   readonly topicId: TopicId;
   readonly partition: number;
   next: Offset;
-  /** The read ends before this offset; undefined for a read without an end. */
+  /** Reading stops before this offset. The field is undefined if there is no end. */
   readonly end: Offset | undefined;
   /**
-   * The read skips all records before the first record that has this timestamp or a later one. Undefined after the read
-   * has found this record.
+   * Reading starts at the first record with this timestamp or a later one. The field becomes undefined when that record
+   * is found.
    */
   fromTimeMs: number | undefined;
-  /** The read ends before the first record that has this timestamp or a later one. */
+  /** Reading stops before the first record with this timestamp or a later one. */
   readonly untilTimeMs: number | undefined;
   isOver: boolean;
 }
@@ -184,12 +184,12 @@ const pageBytes = 64 * 1024;
 const mebibyte = 1024 * 1024;
 /**
  * Maximum decompressed size of a batch. The maximum batch size of a topic is smaller, because it applies to the
- * compressed batch. The limit of the client library is larger than this limit, because a node must not block its event
- * loop with a long decompression.
+ * compressed batch. The client library allows larger decompressed batches, but a node must not block its event loop
+ * with a long decompression.
  */
 const decompression: DecompressionLimits = { freeBytes: 12 * mebibyte, ratioMax: 1, bytesMax: 12 * mebibyte };
 const decompressedBytesMax = mebibyte;
-/** A search pauses after this number of records that do not match, so that the search does not block the event loop. */
+/** A search pauses after this many non-matching records, so that it does not block the event loop. */
 const mismatchesMax = 10_000;
 
 export interface RecordPageOptions {
@@ -197,8 +197,8 @@ export interface RecordPageOptions {
   /** Maximum size of a response. If a record is larger, the response contains a description instead of the record. */
   readonly responseBytesMax: number;
   /**
-   * Maximum size of a record in a response. If a record is larger, the response contains its longest fields only in
-   * part, and its other fields completely.
+   * Maximum size of a record in a response. If a record is larger, its longest fields are truncated. Its other fields
+   * stay complete.
    */
   readonly recordBytesMax?: number | undefined;
   /** The filter of a search. Without a filter, the responses contain all records. */
@@ -228,8 +228,8 @@ export class RecordPages {
   }
 
   /**
-   * Returns true if the next response needs the records of a compressed batch. The caller must then run `take` in the
-   * decompression limiter.
+   * Returns true if the next response needs the records of a compressed batch. In that case, the caller must run `take`
+   * in the decompression limiter.
    */
   get mustDecompress(): boolean {
     if (this.#cursor !== undefined || this.#range.isOver) return false;

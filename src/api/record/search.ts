@@ -1,6 +1,6 @@
 /**
  * RecordService/Search: reads a topic like RecordService/Read, and returns the records that match a filter. A search
- * pauses four times as long as it works, so it uses at most a fifth of the processor time of the node.
+ * pauses four times as long as it works, so it uses at most a fifth of the node's processor time.
  */
 import { ClientShares } from '../../base/client-shares.ts';
 import { ComputationLimiter } from '../../base/semaphore.ts';
@@ -16,7 +16,7 @@ import { beginReading, type RecordQuery } from './read.ts';
 
 /**
  * Maximum number of searches that run on a node at the same time. Clients with the same IP address can use about half
- * of them. Clients on the machine of the node can use all of them.
+ * of this limit. Clients on the node's own machine can use the whole limit.
  */
 const searchesMax = 8;
 const progressMs = 250;
@@ -55,7 +55,7 @@ const tooManySearches: ApiProblem = {
   retryAfterMs: 1000,
 };
 
-/** While no record matches, the client gets a response with the progress every `progressMs` milliseconds. */
+/** As long as no record matches, the client gets a progress report every `progressMs` milliseconds. */
 function progressEncoder(clock: Clock): RecordQuery['encode'] {
   let sentAtMs = clock.monotonicMs();
   return (page, findProgress, isLast) => {

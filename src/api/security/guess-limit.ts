@@ -1,12 +1,12 @@
 /**
- * Limits the speed at which an attacker can try passwords. The limit applies to each user and address separately, so a
- * program with an outdated password does not affect other programs.
+ * Limits the speed at which an attacker can try passwords. The limit applies to each pair of user and address
+ * separately, so a program with an outdated password does not affect other programs.
  */
 import { RateLimits } from '../../base/rate-limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 
 /**
- * Number of wrong passwords that an address can send without waiting. After this number, the address can send one wrong
+ * Number of wrong passwords that an address can send without waiting. After that, the address can send one wrong
  * password every `guessMs`.
  */
 const guessesMax = 30;

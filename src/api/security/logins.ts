@@ -20,7 +20,7 @@ interface LoginsOptions {
   readonly tokens: TokenVerifier | undefined;
   readonly clock: Clock;
   readonly audit: AuditLog;
-  /** Returns true for a revoked user; undefined if the node has no list of revoked names. */
+  /** Returns true for a revoked user. The function is undefined if the node has no list of revoked names. */
   readonly isRevoked: ((identity: Identity) => boolean) | undefined;
   readonly onBug: (bug: unknown) => void;
 }
@@ -31,21 +31,24 @@ interface Session {
 }
 
 const rememberedMax = 10_000;
-/** Interval between two checks whether the logins of open calls and connections are still valid. */
+/** How often the node checks that the logins of open calls and connections are still valid. */
 const checkMs = 1000;
 /**
  * Limits for the memory of messages that arrive before the node has checked the password. `connectionBytesMax` is the
  * limit for each client address.
  */
 const earlyMessageLimits = { connectionBytesMax: 16 * 1024 * 1024, listenerBytesMax: 64 * 1024 * 1024 };
-/** Memory that a stored message needs in addition to its bytes. Flow control does not limit empty messages. */
+/**
+ * Memory that a stored message needs in addition to its bytes. This overhead limits the number of empty messages, which
+ * flow control does not limit.
+ */
 const messageOverheadBytes = 512;
 
 export class Logins {
   readonly #options: LoginsOptions;
   readonly #sessions = new Set<Session>();
   readonly #earlyMessages = new PeerMemoryBudget(earlyMessageLimits);
-  /** Logins with tokens. The keys are hashes of the token and the address of the client. */
+  /** Logins with tokens. Each key is one hash over the client's address and the token. */
   readonly #tokens = new Map<string, Login>();
   #timer: Timer | undefined;
 
@@ -63,7 +66,7 @@ export class Logins {
 
   /**
    * Verifies a token, and writes the login to the audit log. If the same address sends the same token again, the node
-   * uses the first result. `peer` is the address of the client.
+   * reuses the result of the first verification. `peer` is the address of the client.
    */
   checkToken(token: string, peer: string): Result<Login, ApiProblem> {
     const { tokens, audit, isRevoked, passwords } = this.#options;
@@ -94,8 +97,8 @@ export class Logins {
   }
 
   /**
-   * Calls `end` once when the login is no longer valid. The caller must call the returned function when the connection or
-   * call of the client has ended.
+   * Calls `end` once, as soon as the login becomes invalid. When the client's connection or RPC has ended, the caller
+   * must run the returned function.
    */
   beginSession(login: Login, end: () => void): () => void {
     const session = { login, end };
@@ -118,7 +121,7 @@ export class Logins {
     });
   }
 
-  /** Adds the check of passwords and tokens to each method, for clients without a certificate. */
+  /** Wraps each method so that it checks the password or token of a client without a certificate. */
   accepting(methods: ReadonlyMap<string, StreamAcceptor>): ReadonlyMap<string, StreamAcceptor> {
     return new Map([...methods].map(([method, accept]) => [method, this.#accepting(accept)]));
   }
@@ -206,8 +209,8 @@ function openIfValid(
 }
 
 /**
- * The status of a call whose login has ended. Clients repeat calls that end with `unavailable`. If a client repeats the
- * call with the old password or token, it gets the error AUTHENTICATION_FAILED.
+ * The status of a call whose login has ended. The code `unavailable` makes clients retry. A retry with the old password
+ * or token fails with AUTHENTICATION_FAILED.
  */
 const loginEnded = statusOf(
   'unavailable',

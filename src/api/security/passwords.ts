@@ -20,7 +20,7 @@ interface PasswordsOptions {
   readonly metadata: Pick<MetadataClient, 'find'>;
   readonly clock: Clock;
   readonly audit: AuditLog;
-  /** Returns true for a revoked user; undefined if the node has no list of revoked names. */
+  /** Returns true for a revoked user. The function is undefined if the node has no list of revoked names. */
   readonly isRevoked: ((identity: Identity) => boolean) | undefined;
 }
 
@@ -47,7 +47,7 @@ interface CheckedLogin {
 }
 
 const rememberedMax = 10_000;
-/** Maximum number of logins from one address that wait until the node checks their passwords. */
+/** Maximum number of logins per address that can wait for a password check. */
 const waitingMax = 100;
 const secretBytes = 32;
 
@@ -78,11 +78,11 @@ export class Passwords {
   }
 
   /**
-   * Returns the result of a login if the node knows the result without calculating the hash of the password. `peer` is
-   * the address of the client.
+   * Returns the result of a login if the node can find it without hashing the password. `peer` is the address of the
+   * client.
    *
-   * If an address has sent too many wrong passwords for a user, the node rejects all new logins of this user from this
-   * address, even with the correct password. Otherwise, an attacker could find the password by trying. Connections on
+   * If an address has sent too many wrong passwords for a user, the node blocks new logins of this user from this
+   * address. Even the correct password is rejected. Otherwise, an attacker could guess the password. Connections on
    * which the user has already logged in can continue.
    */
   #findResult(login: TypedPassword, peer: string): Result<Login, ApiProblem> | undefined {
@@ -102,15 +102,15 @@ export class Passwords {
       this.#rememberConnection(peer, key);
       return ok(this.#auditedLogin(checked.credential, peer));
     }
-    // If a client repeats the same wrong password, the node counts it only once, because a program may repeat an
-    // outdated password.
+    // If a client repeats the same wrong password, the node counts it only once. The client may simply be a program
+    // with an outdated password.
     const isWrong = checked?.isCorrect === false && this.#isEqual(checked.credential, this.#credentialOf(user));
     return isWrong ? refused(wrongPassword) : undefined;
   }
 
   /**
-   * Returns the result directly if the node knows it without calculating the hash of the password, so that most calls
-   * of an attacker cost little. Otherwise, returns a promise. `peer` is the address of the client.
+   * Returns a promise only if the password must be hashed. Otherwise, the result is returned synchronously, so most
+   * calls of an attacker are cheap for the node. `peer` is the address of the client.
    */
   check(login: TypedPassword, peer: string): Result<Login, ApiProblem> | Promise<Result<Login, ApiProblem>> {
     const known = this.#findResult(login, peer);

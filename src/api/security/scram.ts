@@ -52,9 +52,9 @@ export async function matchesPassword(
 }
 
 /**
- * Name of a user without a password. The metadata contains a random credential for this user. If a client logs in as a
- * user that does not exist, every node calculates the same salt from this credential. If the salts were different, an
- * attacker would know that the user does not exist.
+ * Name of a user without a password. The metadata contains a random credential for this user. For a login with an
+ * unknown user name, every node calculates the same salt from this credential. If two nodes returned different salts,
+ * an attacker would know that the user does not exist.
  */
 export const saltUser = 'odradek.salts';
 
@@ -116,8 +116,8 @@ export class ScramExchange {
 
   /** Handles the first message of the client. Returns the reply, or undefined if the message is not valid. */
   begin(message: string): string | undefined {
-    // With `actsAs`, a client can act on behalf of another user. The broker does not support this, and accepts only the
-    // user that logs in.
+    // With `actsAs`, a client can act on behalf of another user. The broker does not support this: `actsAs` must not
+    // name a different user.
     const [, header = '', actsAs = '', bare = ''] = /^([ny],(?:a=([^,]*))?,)(.*)$/.exec(message) ?? [];
     const [, written, nonce] = /^n=([^,]+),r=([!-+\--~]+)(?:,|$)/.exec(bare) ?? [];
     const user = written?.replaceAll('=2C', ',').replaceAll('=3D', '=');

@@ -1,7 +1,7 @@
 /**
  * Decides which client can send which request. Administrators can send every request. Clients need an ACL for each
- * topic, group or cluster operation. The node that receives the request of a client checks the ACLs, and other nodes
- * trust this node.
+ * topic, group or cluster operation. The ACLs are checked on the node that the client has called. Other nodes trust
+ * that node.
  */
 import { describeIdentity, type Identity } from '../../base/identity.ts';
 import type { TopicId } from '../../base/ids.ts';
@@ -15,9 +15,9 @@ import type { ApiProblem } from './problems.ts';
 import type { RequestContext } from './request-context.ts';
 
 /**
- * `anyone`: the client needs no credentials. `user`: the client must prove its identity. `named`: the required
- * permissions depend on the content of the request, so the function that handles the request checks them. `describe`
- * and `alter`: the client needs the permission for this operation on the cluster.
+ * With `anyone`, the client needs no credentials. With `user`, the client must prove its identity. With `named`, the
+ * handler checks the permissions, because they depend on the content of the request. With `describe` or `alter`, the
+ * client needs the permission for this operation on the cluster.
  */
 export type MethodAccess = 'anyone' | 'user' | 'named' | Extract<AclOperation, 'describe' | 'alter'>;
 
@@ -196,8 +196,8 @@ function rulesOf({ acls }: MetadataImage): AccessRules {
 }
 
 /**
- * Returns true if the ACLs allow the access. If `identity` is undefined, the client has full access. This is the case,
- * for example, on nodes without certificates.
+ * Returns true if the ACLs allow the access. If `identity` is undefined, the client has full access. For example,
+ * `identity` is undefined on nodes without certificates.
  */
 export function isAllowed(identity: Identity | undefined, image: MetadataImage, access: Access): boolean {
   if (identity === undefined) return true;
@@ -255,7 +255,7 @@ export function findTopicProblem(
     : deniedProblem(requester.identity, { operation, resource: 'topic', name: topicId });
 }
 
-/** For each metadata image, `visibleTo` caches the results of at most this number of users. */
+/** For each metadata image, `visibleTo` caches results for at most this many users. */
 const viewsMax = 100;
 const visibleImages = new WeakMap<MetadataImage, Map<string, MetadataImage>>();
 
@@ -279,8 +279,7 @@ function withoutHiddenTopics(client: Identity, image: MetadataImage): MetadataIm
   let partitionCount = 0;
   for (const topic of image.topics.values()) {
     const { name, topicId, partitions } = topic;
-    // The result contains the internal topics for every client, because the node needs them to find the coordinators of
-    // groups.
+    // The result always contains the internal topics, because the node needs them to find the coordinators of groups.
     const isVisible = isInternalTopic(name) || canDescribeTopic(client, image, name);
     if (!isVisible) continue;
     topics.set(topicId, topic);

@@ -1,5 +1,5 @@
 /**
- * The audit log: the changes, the logins and the rejected requests of clients that have proved their identity.
+ * The audit log. It records the changes, logins and rejected requests of authenticated clients.
  */
 import { describeIdentity, type Identity } from '../../base/identity.ts';
 import { shortened } from '../../base/status.ts';
@@ -25,8 +25,8 @@ export class AuditLog {
   readonly #eventLog: EventLog;
   readonly #warnings: LimitedWarnings;
   /**
-   * Limits the warnings about rejected requests for each user and operation separately, so that many rejected requests
-   * of one user do not hide the warnings about other users.
+   * Limits the warnings about rejected requests. Each pair of user and operation has its own limit, so that the
+   * warnings about one user cannot hide those about other users.
    */
   readonly #denials: LimitedWarnings;
 

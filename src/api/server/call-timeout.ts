@@ -5,8 +5,8 @@ import type { Clock } from '../../ports/clock.ts';
 
 export const waitMsDefault = 10_000;
 /**
- * Maximum time for which a call waits, even if the client has set a later deadline. The limit is necessary, because
- * each waiting call uses memory.
+ * Maximum waiting time of a call. It applies even if the client has set a later deadline. The limit is necessary
+ * because each waiting call uses memory.
  */
 const waitMsMax = 60_000;
 

@@ -1,6 +1,6 @@
 /**
  * Stores the events of a stream until the code that handles them is ready. The flow-control window of the stream limits
- * the size of the stored messages. The caller must limit their number, because empty messages use no credit.
+ * the size of the stored messages. The caller must limit the number of messages, because empty messages use no credit.
  */
 import type { Status } from '../../base/status.ts';
 import type { StreamHandlers } from '../../ports/stream.ts';

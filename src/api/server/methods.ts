@@ -1,5 +1,5 @@
 /**
- * Implements gRPC methods as functions on decoded values: unary methods, and methods with a stream of responses.
+ * Implements unary and server-streaming gRPC methods as functions on decoded values.
  */
 import { InvariantError } from '../../base/assert.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -13,17 +13,17 @@ import type { RequestContext } from './request-context.ts';
 import type { AdmittedCall, Method, ServiceHost } from './services.ts';
 
 /**
- * Maximum time until a request has arrived completely. Without this limit, a client that sends only part of a request
- * would keep its call open forever.
+ * A request must arrive completely within this time. Without this limit, an incomplete request would keep its call open
+ * forever.
  */
 export const requestArrivalMsMax = 30_000;
 /** Maximum size of a request, except for methods that receive records. */
 export const requestBytesMaxDefault = 64 * 1024;
-/** Maximum size of the request of a method with a stream of responses. The request can list many topics. */
+/** Maximum request size for a server-streaming method. The request can list many topics. */
 const streamRequestBytesMax = 1024 * 1024;
 /**
- * Maximum number of fields in a request. Two bytes can encode an empty nested message, so without this limit a large
- * request could create millions of objects, and block the node for seconds.
+ * Maximum number of fields in a request. An empty nested message needs only two bytes. Without this limit, a large
+ * request could create millions of objects and block the node for seconds.
  */
 export const requestFieldsMax = 250_000;
 
@@ -134,7 +134,7 @@ function incomplete(method: string): ApiProblem {
   };
 }
 
-/** A call with one request and a stream of responses. After its end, the call drops all responses. */
+/** A call with one request and a stream of responses. When the call has ended, it drops all further responses. */
 export class StreamedCall<Request> {
   readonly context: RequestContext;
   readonly request: Request;

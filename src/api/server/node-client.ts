@@ -1,6 +1,6 @@
 /**
- * Forwards requests of clients to other nodes. Nodes with certificates send these requests to the port for nodes,
- * because the port for clients rejects the certificates of nodes. The node uses one connection for each other node.
+ * Forwards client requests to other nodes. With TLS, these requests go to the port for nodes, because the client port
+ * rejects node certificates. There is one connection per target node.
  */
 import { errorCodes, type ErrorName } from '../../base/errors.ts';
 import { refused, type Result } from '../../base/result.ts';
@@ -86,7 +86,7 @@ const stopping = statusOf('unavailable', 'this node is stopping; call another no
 
 const errorsByReason = new Map(Object.keys(errorCodes).map((name) => [reasonOf(name as ErrorName), name as ErrorName]));
 
-/** A status without an error code of Odradek means that the node may have processed the request. */
+/** If the status has no Odradek error code, the called node may have processed the request. */
 function problemOfStatus({ message, details }: Status, endpoint: string, isWrite: boolean): ApiProblem {
   const decoded = details === undefined ? undefined : decodeErrorDetails(details);
   const error = decoded?.ok === true ? errorsByReason.get(decoded.value.reason) : undefined;

@@ -29,7 +29,7 @@ export function statusOfProblem(problem: ApiProblem): Status {
   return statusOf(row.status, problem.message, details);
 }
 
-/** The reason in google.rpc.ErrorInfo is the name in odradek.v1.ErrorCode without its prefix. */
+/** Returns the field `reason` of google.rpc.ErrorInfo. It is the name from odradek.v1.ErrorCode without the prefix. */
 export function reasonOf(error: ErrorName): string {
   return error.toUpperCase().replaceAll('-', '_');
 }

@@ -111,8 +111,8 @@ const questionsWaitingMax = 64;
 
 interface ReflectionOptions {
   /**
-   * Returns a google.protobuf.FileDescriptorSet. The node calls this function only when a client first requests a
-   * descriptor, because an earlier call would delay the start of the node.
+   * Returns a google.protobuf.FileDescriptorSet. To start faster, the node calls this function only when a client first
+   * requests a descriptor.
    */
   readonly descriptorSet: () => Uint8Array;
   readonly services: readonly string[];
@@ -132,8 +132,8 @@ export function reflectionServices({ descriptorSet, services }: ReflectionOption
 }
 
 /**
- * The call returns the flow-control credit of a request only after it has sent the response. The client can therefore
- * not send an unlimited number of requests without reading the responses.
+ * Gives back the flow-control credit of a request only after the response is sent. So if a client does not read the
+ * responses, it can send only a limited number of requests.
  */
 class ReflectionCall implements StreamHandlers {
   readonly #call: AdmittedCall;

@@ -1,6 +1,7 @@
 /**
- * Forwards a call to a node that can handle it, in both directions and message by message. Credit returns to the sender
- * only when the receiver has accepted a message, so a relay stores at most one flow control window in each direction.
+ * Forwards a call to a node that can handle it. Messages are relayed one by one, in both directions. The sender gets
+ * its credit back only when the receiver has accepted a message. A relay therefore stores at most one flow control
+ * window in each direction.
  */
 import { ok, type Result } from '../../base/result.ts';
 import type { Status } from '../../base/status.ts';
@@ -51,9 +52,10 @@ class MessageRelay {
 }
 
 /**
- * Returns a function that checks the permission of the client before each response, because the ACL of the client can
- * be deleted while the stream is open. The node that handles the call cannot check the permission, because it does not
- * know the client. The client always gets the first response, because the request may already have changed the cluster.
+ * Returns a function that checks the permission of the client before each response. The check is repeated because the
+ * ACL of the client can be deleted while the stream is open. The target node cannot check the permission, because it
+ * does not know the client. The client always gets the first response, because the request may already have changed the
+ * cluster.
  */
 function accessCheck(context: RequestContext, findImage: () => Result<MetadataImage, ApiProblem>) {
   let isFirst = true;
@@ -76,8 +78,8 @@ function onlyOnce(accept: (ownedMessage: Uint8Array) => void, refuse: () => void
 
 /**
  * Implements a method by forwarding each call to another node. `find` returns the connection to a node that can handle
- * the call. `findImage` returns the metadata with the ACLs. The method must accept exactly one request message: empty
- * messages use no credit, so a client could otherwise send any number of them.
+ * the call. `findImage` returns the metadata with the ACLs. The method must accept exactly one request message.
+ * Otherwise, a client could send any number of empty messages, because they use no credit.
  */
 export function relayMethod(
   find: () => Result<Channel, ApiProblem>,

@@ -81,8 +81,8 @@ export function requestContextOf({
 }
 
 /**
- * Returns true if the caller may forward requests of clients. If the listener has no TLS, it cannot recognise nodes,
- * and every caller may forward requests.
+ * Returns true if the caller may forward requests of clients. A listener without TLS cannot recognise nodes, so it lets
+ * every caller forward requests.
  */
 export function mayForward(identity: Identity | undefined): boolean {
   return identity === undefined || identity.type === 'node';

@@ -1,6 +1,6 @@
 /**
- * Starts every call of the public API: limits the number of open calls, creates the request context, and calls the
- * hooks for access and quotas before the method.
+ * Starts every call of the public API. This code limits the number of open calls and creates the request context. It
+ * then runs the hooks for access and quotas, and calls the method.
  */
 import { assert } from '../../base/assert.ts';
 import { ClientShares } from '../../base/client-shares.ts';
@@ -36,7 +36,7 @@ export interface CallHooks {
    * is the size of this message.
    */
   admit(context: RequestContext, requestBytes: number): Result<void, ApiProblem>;
-  /** Called after the end of each call that `authorize` has accepted. */
+  /** Runs when a call ends, if `authorize` has accepted the call. */
   onEnd?(context: RequestContext): void;
 }
 
@@ -132,7 +132,7 @@ export function serviceTable(services: readonly Service[], host: ServiceHost): R
  */
 const callerGone = 'the caller has cancelled the call or lost its connection';
 
-/** Creates the abort signal of a call only when a handler needs the signal, because most handlers do not. */
+/** Creates the abort signal of a call only when a handler needs the signal, because most handlers never use it. */
 export class Cancellation {
   #controller: AbortController | undefined;
   #isOver = false;
@@ -149,11 +149,11 @@ export class Cancellation {
   }
 }
 
-/** One sixteenth of all calls is reserved for health checks and for other nodes. */
+/** One sixteenth of the call limit is reserved for health checks and for other nodes. */
 const reservedPart = 16;
 /**
- * One connection can use one sixteenth of the calls that the limit still allows, but always at least
- * `callsPerConnectionMin` calls.
+ * One connection can use one sixteenth of the free capacity (the call limit minus the open calls). Its share is never
+ * less than `callsPerConnectionMin` calls.
  */
 const connectionPart = 16;
 const callsPerConnectionMin = 8;
@@ -161,8 +161,7 @@ const callsPerConnectionMin = 8;
 type Caller = Pick<IncomingStream, 'method' | 'headers' | 'peer' | 'identity'>;
 
 /**
- * Clients can keep streams open forever, so each connection and each address gets only a share of the calls that the
- * limit still allows.
+ * Clients can keep streams open forever, so each connection and each address gets only a share of the free capacity.
  */
 class OpenCalls {
   readonly #openMax: number;
@@ -211,8 +210,8 @@ class OpenCalls {
 }
 
 /**
- * A node forwards the calls of many clients over one connection, so the limits for a connection and for an address must
- * not apply to these calls.
+ * A node forwards the calls of many clients over one connection. The limits per connection and per address must not
+ * apply to forwarded calls.
  */
 function isForwarded({ headers, identity }: Caller): boolean {
   return mayForward(identity) && headers[originalPeerHeader] !== undefined;
@@ -239,7 +238,7 @@ function acceptorOf(method: Method, host: ServiceHost, openCalls: OpenCalls): St
 
     const arrivedMs = clock.monotonicMs();
     const cancellation = new Cancellation();
-    /** The context of the call until its first message arrives; then undefined. */
+    /** Holds the context of the call until its first message arrives. After that, the variable is undefined. */
     let unadmitted: RequestContext | undefined;
     let authorized: RequestContext | undefined;
     const start = (): StreamHandlers => {
@@ -261,8 +260,8 @@ function acceptorOf(method: Method, host: ServiceHost, openCalls: OpenCalls): St
     try {
       handlers = start();
     } catch (fault) {
-      // If `start` throws an error, the stream has no handlers and never calls `onClose`, so the number of open calls
-      // must be reduced here.
+      // If `start` throws an error, the stream has no handlers and never calls `onClose`. In that case, the number of
+      // open calls must be reduced here.
       openCalls.leave(incoming);
       if (authorized !== undefined) hooks.onEnd?.(authorized);
       throw fault;

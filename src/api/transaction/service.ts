@@ -103,7 +103,7 @@ async function callCoordinator(
   transactionalId: string,
 ): Promise<Result<TransactionDescription, ApiProblem>> {
   if (context.originalPeer !== undefined) {
-    // A node does not forward a request that another node has forwarded. Otherwise, nodes could forward it forever.
+    // A request is forwarded at most once. Otherwise, nodes could forward it forever.
     const host = log.find();
     return host.ok ? method.handle({ ...log, host: host.value, context }, transactionalId) : host;
   }

@@ -44,7 +44,10 @@ import { transactionProblem } from './problems.ts';
 const batchesPerPartitionMax = 5;
 /** The coordinator aborts a transaction that is still open after this time. */
 const transactionTimeoutMs = 60_000;
-/** Interval between retries while the previous transaction is still ending, which usually takes a few milliseconds. */
+/**
+ * Interval between retries while the previous transaction is being completed. Completion usually takes a few
+ * milliseconds.
+ */
 const retryMs = { min: 1, max: 50 } as const;
 
 export async function transact(
@@ -62,7 +65,7 @@ export async function transact(
     handle: (call, given) => runTransaction(options, call, given),
   };
   if (context.originalPeer !== undefined) {
-    // A node does not forward a request that another node has forwarded. Otherwise, nodes could forward it forever.
+    // A request is forwarded at most once. Otherwise, nodes could forward it forever.
     const host = log.find();
     if (!host.ok) return host;
     const problem = findRequestProblem(host.value.image, request);
@@ -144,7 +147,8 @@ async function runTransaction(
     ...producer,
   });
   if (ended.type === 'done') {
-    // The node waits until all partitions know the outcome, so that consumers can then read the committed records.
+    // The node waits until all partitions know the outcome, so that this transaction no longer blocks consumers when
+    // the call returns.
     await call.host.transactions.waitUntilApplied(transactionalId);
     return problem === undefined ? ok(undefined) : refused(abortedProblem(problem));
   }
@@ -159,8 +163,8 @@ function isCommitted(phase: TransactionPhase): boolean {
 }
 
 /**
- * The node that forwards the request and the coordinator both call this function, because clients can also call the
- * coordinator directly.
+ * This check runs on the forwarding node and again on the coordinator, because clients can also call the coordinator
+ * directly.
  */
 function findRequestProblem(image: MetadataImage, request: TransactRequest): ApiProblem | undefined {
   const { transactionalId, requestNumber, batches } = request;
@@ -180,8 +184,8 @@ function findRequestProblem(image: MetadataImage, request: TransactRequest): Api
         `partition ${partition} of topic ${name} gets ${ofPartition.length} batches, and the maximum is ${batchesPerPartitionMax}; send larger batches, or split the transaction`,
       );
   }
-  // The batches may already be transactional, because an earlier attempt of this request may have written the producer
-  // id into the batch headers.
+  // The batches may already be transactional: an earlier attempt of this request may have written the producer id into
+  // the batch headers.
   const rules = { batchBytesMax: Infinity, mayBeTransactional: true, mayBeControl: false, producerTimes: undefined };
   for (const { ownedBatch, expectedEndOffset } of batches) {
     const checked = checkProducedBatch(ownedBatch, rules);
@@ -284,8 +288,8 @@ async function commitOffsets(
 }
 
 /**
- * After an error with one of these actions, clients send the same request again. The same request cannot succeed after
- * the transaction was aborted, so the client gets the error `invalid-transaction-state` instead.
+ * These error actions tell a client to retry the request. But a retry cannot succeed after the transaction was aborted,
+ * so the client gets the error `invalid-transaction-state` instead.
  */
 const retryActions = new Set<ErrorAction>(['retry-same', 'refresh-metadata', 'resolve-outcome']);
 

@@ -15,7 +15,7 @@ import {
   topicUuid,
 } from '../schema.ts';
 
-/** Value of the bit field for the allowed operations if the client did not request this field. */
+/** If the client did not request the allowed operations, their bit field has this value. */
 const notRequested = -(2 ** 31);
 
 const assignment = {

@@ -1,7 +1,7 @@
 /** Messages that tell a client the versions, brokers, topics and partitions of the cluster. */
 import { array, bool, defineApi, int16, int32, int32s, int64, int8, string, struct, topicUuid } from '../schema.ts';
 
-/** Value of the bit field for the allowed operations if the client did not request this field. */
+/** If the client did not request the allowed operations, their bit field has this value. */
 const notRequested = -(2 ** 31);
 
 export const apiVersionsApi = defineApi({

@@ -135,7 +135,7 @@ export interface DrainBrokerRequest {
 
 export interface DrainBrokerResponse {
   readonly replicaCount: number;
-  /** Number of replicas that must stay on the drained broker, because no other broker can receive them. */
+  /** Number of replicas that must stay on the drained broker, because no other broker can take them. */
   readonly unmovableReplicaCount: number;
   readonly revision: LogIndex;
 }

@@ -60,7 +60,7 @@ export type ConfigTypeName = 'boolean' | 'integer' | 'duration-ms' | 'bytes' | '
 
 export interface GetConfigsRequest {
   readonly resource: NamedResource;
-  /** An empty list selects all configs. */
+  /** If the list is empty, the request selects all configs. */
   readonly names: readonly string[];
   readonly consistency: ConsistencyName;
 }

@@ -43,8 +43,8 @@ const v1 = odradek.v1;
 export interface ListGroupsRequest {
   readonly page: PageRequest;
   /**
-   * If this field contains a partition of `__groups`, the response contains only the groups that this partition stores.
-   * If the field is undefined, the response contains all groups of the cluster.
+   * A partition of `__groups`. The response contains only the groups that are stored in this partition. If the field is
+   * undefined, the response contains all groups of the cluster.
    */
   readonly internalPartition: number | undefined;
   /**
@@ -53,10 +53,7 @@ export interface ListGroupsRequest {
    */
   readonly topicId?: TopicId | undefined;
   readonly includeLag?: boolean;
-  /**
-   * The node can answer the request for the first page with a stored list of groups, if this list is not older than
-   * `maxAgeMs`.
-   */
+  /** For the first page, the node may use a cached list of groups that is at most `maxAgeMs` old. */
   readonly maxAgeMs?: number;
 }
 
@@ -69,7 +66,7 @@ export interface GroupListing {
   readonly coordinatorId: BrokerId;
   /** Sum of the lags of all partitions; undefined if the lag is unknown or was not requested. */
   readonly totalLag?: number | undefined;
-  /** Committed offsets of the group. Only a response from a coordinator to another node contains these offsets. */
+  /** Committed offsets of the group. The field is set only when a coordinator responds to another node. */
   readonly positions?: readonly GroupPositions[];
 }
 
@@ -260,7 +257,7 @@ export const watchGroupRequestCodec: Codec<WatchGroupRequest> = messageCodec(
 );
 
 const watchMsMin = 100;
-/** Maximum number of offsets in a reset request. A group cannot have committed offsets for more partitions. */
+/** Maximum number of offsets in a reset request. A group cannot store more committed offsets than this. */
 const offsetsPerResetMax = 20_000;
 
 export const watchGroupResponseCodec: Codec<GroupDescription> = messageCodec(

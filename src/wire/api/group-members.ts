@@ -83,8 +83,8 @@ export interface CommitOffsetsRequest {
   readonly member: CommittingMember | undefined;
   readonly offsets: readonly OffsetToSet[];
   /**
-   * If the offsets are part of a transaction, this field identifies the producer of the transaction. Only other nodes
-   * set this field, not clients.
+   * If the offsets are part of a transaction, this field identifies the producer of the transaction. Only nodes set
+   * this field. Clients never do.
    */
   readonly producer?: ProducerEpoch | undefined;
 }
@@ -109,8 +109,8 @@ export interface CommittedOffsetResult {
   readonly note: string;
   readonly committedMs: number;
   /**
-   * True if an open transaction contains a newer offset for this partition. The response then does not contain the
-   * committed offset.
+   * True if an open transaction contains a newer offset for this partition. In that case, the response does not contain
+   * the committed offset.
    */
   readonly isUnstable: boolean;
 }

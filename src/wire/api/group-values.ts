@@ -1,5 +1,5 @@
 /**
- * Fields that many messages of `odradek.v1.GroupService` have: groups, members, and partitions by topic id or topic
+ * Common fields of the messages of `odradek.v1.GroupService`: groups, members, and partitions by topic id or topic
  * name.
  */
 import {
@@ -101,8 +101,8 @@ export function offsetToWire(offset: OffsetToSet): odradek.v1.OffsetCommit.$Prop
 }
 
 /**
- * Rejects a list that contains a partition twice. Exception: the function does not detect the duplicate if one element
- * contains the topic id and the other the topic name.
+ * Rejects a list that contains a partition twice. The function cannot detect a duplicate if one element has the topic
+ * id and the other has the topic name.
  */
 export function offsetsFromWire(
   field: string,

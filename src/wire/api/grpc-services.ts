@@ -1,6 +1,6 @@
 /**
  * Messages of the standard gRPC services for health checks (`grpc.health.v1`) and server reflection
- * (`grpc.reflection.v1` and `v1alpha`, which have equal messages).
+ * (`grpc.reflection.v1` and `v1alpha`, which have the same messages).
  */
 import { assertUnreachable } from '../../base/assert.ts';
 import type { Codec } from '../../ports/codec.ts';

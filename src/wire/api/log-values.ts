@@ -1,5 +1,5 @@
 /**
- * Values of the messages of `odradek.v1.LogService`, and conversions of the fields that many of these messages have.
+ * Types for the messages of `odradek.v1.LogService`, and conversions of their common fields.
  */
 import { errorCodes, type ErrorName } from '../../base/errors.ts';
 import { parseBrokerId, parseTopicId, type BrokerId, type TopicId } from '../../base/ids.ts';
@@ -39,8 +39,8 @@ export interface ProduceRequest {
   readonly timeoutMs: number | undefined;
   readonly partitions: readonly BatchToWrite[];
   /**
-   * True if the broker must also add the partitions of this request to the transaction of the producer (KIP-890). Only
-   * requests of Kafka clients set this field.
+   * True if the broker must also add the partitions of this request to the transaction of the producer (KIP-890). The
+   * field is set only for requests from Kafka clients.
    */
   readonly addsPartitions?: boolean;
   /** Transactional id of the producer. Requests over gRPC do not contain it. */
@@ -89,11 +89,14 @@ export interface FetchResult {
   readonly lastStableOffset: Offset | undefined;
   readonly logStartOffset: Offset;
   readonly leaderEpoch: LeaderEpoch;
-  /** Transactions whose records the consumer must skip. Undefined if the consumer reads uncommitted records. */
+  /**
+   * Transactions whose records the consumer must skip. The field is undefined if the consumer reads uncommitted
+   * records.
+   */
   readonly aborted?: readonly AbortedTransaction[] | undefined;
   /**
    * A replica in the same rack as the client. The client can send its next fetch requests to this replica. The field is
-   * undefined if the broker that sends this response is in the same rack as the client.
+   * undefined if the responding broker is already in that rack.
    */
   readonly nearest: NearReplica | undefined;
 }
@@ -139,9 +142,7 @@ export interface DeleteRecordsResult {
 }
 
 export interface ProducerAsked {
-  /**
-   * True if the client needs a producer id that is higher than every producer id that the cluster has assigned before.
-   */
+  /** True if the client needs a producer id that is higher than all previously assigned ids in the cluster. */
   readonly newest: boolean;
 }
 
@@ -200,8 +201,8 @@ export function partitionWithLeaderEpochFrom(field: string, wire: WirePlace): Pa
 }
 
 /**
- * Returns the expected end offset of a batch. `list` and `at` identify the batch in error messages: `list` is the name
- * of the field with the batches, and `at` is the position of the batch.
+ * Returns the expected end offset of a batch. Error messages identify the batch by the name of its field (`list`) and
+ * by its position in that field (`at`).
  */
 export function expectedEndOffsetFrom(
   list: string,

@@ -56,8 +56,8 @@ const { Acks } = odradek.v1;
 const acksNumbers = { all: Acks.ACKS_ALL, leader: Acks.ACKS_LEADER, none: Acks.ACKS_NONE } as const;
 
 /**
- * Encodes the part of the message before the batch. The caller sends the batch after this part, so the batch needs no
- * copy. If the leader epoch is undefined, the client accepts every leader epoch.
+ * Encodes the part of the message that precedes the batch. The caller sends the batch after this part, so the batch
+ * does not have to be copied. If the leader epoch is undefined, the client accepts every leader epoch.
  */
 export function produceFrameBefore(frame: ProduceFrame): Uint8Array {
   const writer = new ReverseWriter(frame.batchBytes);
@@ -196,8 +196,8 @@ export const fetchStreamRequestCodec: Codec<FetchStreamRequest> = messageCodec(
 );
 
 /**
- * Returns the encoded fields, followed by the batches. The batches need no copy, because they are the last field of the
- * response.
+ * Returns the encoded fields, followed by the batches. The batches do not have to be copied, because they are the last
+ * field of the response.
  */
 export function fetchStreamResponseParts({ subscription, result }: FetchStreamResponse): OwnedParts {
   const { batches, ...others } = fetchedToWire(result);

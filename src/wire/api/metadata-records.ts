@@ -15,7 +15,7 @@ type WireRecord = odradek.v1.MetadataRecord.$Properties;
 type WireVoter = odradek.v1.MetadataVoter.$Properties;
 
 export interface MetadataRecordsRequest {
-  /** Index of the first requested record. With the index 0, the response begins at the start of the log. */
+  /** Index of the first requested record. If the index is 0, the response begins at the start of the log. */
   readonly fromIndex: LogIndex;
   /** Maximum number of records; 0 means no limit. */
   readonly limit: number;

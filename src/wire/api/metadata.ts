@@ -83,13 +83,13 @@ export interface GetMetadataResponse {
 }
 
 export interface WatchMetadataRequest {
-  /** Revision that the client already has. With the revision 0, the response begins with the complete metadata. */
+  /** Revision that the client already has. If the revision is 0, the response begins with the complete metadata. */
   readonly fromRevision: LogIndex;
 }
 
 /**
- * One message of a stream of metadata. If the changes or the complete metadata are too large for one message, they are
- * divided into several messages.
+ * One message of a stream of metadata. The stream contains changes or the complete metadata. If this data is too large
+ * for one message, it is divided into several messages.
  */
 export interface MetadataChange {
   readonly revision: LogIndex;

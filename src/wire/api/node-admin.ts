@@ -34,8 +34,8 @@ export interface BrokerLogDirs {
   readonly problem: PartitionError | undefined;
   readonly logDirs: readonly LogDir[];
   /**
-   * Rates at which the broker sends records to replicas that catch up; undefined if the broker has not answered, or runs
-   * an earlier release.
+   * Rates at which the broker sends records to replicas that are catching up. The field is undefined if the broker has
+   * not answered, or runs an earlier release.
    */
   readonly catchUpRate: CatchUpRate | undefined;
   /** Traffic with clients; undefined if the broker has not answered, or runs an earlier release. */
@@ -49,10 +49,13 @@ export interface ClientTraffic {
   readonly bytesOut: number;
 }
 
-/** Rates at which the broker sends records to replicas that catch up. */
+/** Rates at which the broker sends records to replicas that are catching up. */
 export interface CatchUpRate {
   readonly bytesPerSecondMax: number;
-  /** Average rate of the last transfers. Undefined until the broker has sent records to a replica that catches up. */
+  /**
+   * Average rate of the latest transfers. The value is undefined until the broker has sent records to a replica that is
+   * catching up.
+   */
   readonly measuredBytesPerSecond: number | undefined;
 }
 

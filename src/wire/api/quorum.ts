@@ -1,6 +1,6 @@
 /**
- * Messages of `odradek.v1.QuorumService`. `GetQuorumResponse` repeats a type of `quorum/client.ts`, because the client
- * library must not import the folder `quorum`.
+ * Messages of `odradek.v1.QuorumService`. `GetQuorumResponse` duplicates a type from `quorum/client.ts`, because the
+ * client library must not import the folder `quorum`.
  */
 import { assertUnreachable } from '../../base/assert.ts';
 import { isDialable } from '../../base/endpoint.ts';
@@ -241,7 +241,7 @@ export interface SnapshotPiece {
   readonly revision: LogIndex;
   readonly piece: Uint8Array;
   readonly totalBytes: number;
-  /** CRC-32C of the complete snapshot. Undefined in all pieces of the snapshot except the last piece. */
+  /** CRC-32C of the complete snapshot. Only the last piece of the snapshot contains the checksum. */
   readonly checksum: number | undefined;
 }
 

@@ -31,7 +31,7 @@ export function jsonToWire(value: JsonValue): WireValue {
   if (typeof value === 'number') return { numberValue: value };
   if (typeof value === 'string') return { stringValue: value };
   if (isList(value)) return { listValue: { values: value.map(jsonToWire) } };
-  // A client can send a field with the name `__proto__`. `fromEntries` stores it like any other field, while an
+  // A client can send a field with the name `__proto__`. `fromEntries` stores it like any other field, whereas an
   // assignment would change the prototype of the object.
   const fields = Object.fromEntries(Object.entries(value).map(([name, inner]) => [name, jsonToWire(inner)]));
   return { structValue: { fields } };
@@ -94,12 +94,13 @@ export interface ReadRequest {
   readonly partitions: readonly number[];
   readonly from: ReadFrom;
   readonly until: ReadUntil;
-  /** Maximum number of records in all responses together; undefined without a limit. */
+  /** Maximum number of records in all responses together; undefined if there is no limit. */
   readonly limit: number | undefined;
   readonly follow: boolean;
   readonly rendering: RenderingName;
   /**
-   * Maximum size of a record in the response. The node shortens larger records. The value is undefined without a limit.
+   * Maximum size of a record in the response. The node shortens larger records. The value is undefined if there is no
+   * limit.
    */
   readonly recordBytesMax?: number | undefined;
 }
@@ -136,7 +137,7 @@ export interface ReadResponse {
 /** The conditions of a search. A record is found only if it meets all conditions that are set. */
 export interface RecordFilter {
   /**
-   * The key, the value or the value of a header must contain this text. If the text is empty, this condition does not
+   * This text must occur in the key, in the value, or in a header value. If the text is empty, this condition does not
    * apply.
    */
   readonly text: string;

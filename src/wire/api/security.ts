@@ -36,7 +36,7 @@ interface UpdateAclsRequest {
 export interface UserWithPassword {
   readonly name: string;
   readonly mechanisms: readonly string[];
-  /** Password hashes of the user; empty unless the request has asked for the hashes. */
+  /** Password hashes of the user. The list is filled only if the request asks for them. */
   readonly passwordHashes: readonly MechanismHash[];
 }
 
@@ -145,7 +145,7 @@ export const listUsersResponseCodec: Codec<ListUsersResponse> = messageCodec(
   }),
 );
 
-/** The codec does not validate the password, because the error of the codec would contain the password. */
+/** The codec does not validate the password, because its error message would reveal the password. */
 export const setPasswordRequestCodec: Codec<SetPasswordRequest> = messageCodec(
   wire.SetPasswordRequest,
   ({ passwordHashes, ...request }) => ({ ...request, passwordHashes: [...passwordHashes] }),

@@ -1,7 +1,7 @@
 /**
  * Messages of `odradek.v1.TopicService`, and messages of `odradek.v1.ClusterService` about leader elections and
- * reassignments. The codecs reject only values that a command cannot represent, and the controller validates all other
- * values.
+ * reassignments. The codecs reject a value only if it cannot be stored in a command. The controller does all other
+ * validation.
  */
 import { parseBrokerId, parseDirectoryId, parseTopicId, type BrokerId, type TopicId } from '../../base/ids.ts';
 import { parseLeaderEpoch, parseLogIndex, parsePartitionEpoch, type LogIndex } from '../../base/positions.ts';
@@ -61,10 +61,7 @@ export interface TopicSummary {
   readonly underReplicatedCount: number;
 }
 
-/**
- * Returns the fields of a message that select the topic. If the reference has no name or no id, the field is an empty
- * text.
- */
+/** Returns the message fields that select the topic. A missing name or id becomes an empty string. */
 export function topicRefToWire(topic: TopicRef): { name: string; topicId: string } {
   return { name: topic.by === 'name' ? topic.name : '', topicId: topic.topicId ?? '' };
 }
@@ -179,7 +176,7 @@ const wire = odradek.v1;
 
 export interface CreateTopicRequest {
   readonly command: CreateTopic;
-  /** Request id of the client; undefined if the node chooses the id. */
+  /** Request id that the client has chosen; undefined if the node chooses the id. */
   readonly requestId: string | undefined;
 }
 
@@ -207,7 +204,7 @@ export interface GetTopicResponse {
 
 export interface ListTopicsResponse {
   readonly topics: readonly TopicSummary[];
-  /** Token for the request of the next page; empty on the last page. */
+  /** Token for requesting the next page; empty on the last page. */
   readonly nextPageToken: string;
   readonly revision: LogIndex;
 }
@@ -455,7 +452,7 @@ export interface OngoingReassignment {
   readonly target: readonly BrokerId[];
   readonly adding: readonly BrokerId[];
   readonly removing: readonly BrokerId[];
-  /** The condition that the reassignment waits for, in words. */
+  /** A text that describes what the reassignment is waiting for. */
   readonly waitingFor: string;
 }
 

@@ -1,5 +1,6 @@
 /**
- * Messages between nodes and the controller: commands, heartbeats, and the metadata log for nodes that are not voters.
+ * Messages between nodes and the controller: commands, heartbeats, and the transfer of the metadata log to nodes that
+ * are not voters.
  */
 import { assert, assertUnreachable } from '../../base/assert.ts';
 import { parseBrokerEpoch, parseLogIndex, type LogIndex } from '../../base/positions.ts';

@@ -1,6 +1,6 @@
 /**
  * Results of metadata commands: `odradek.internal.v1.MetadataAnswer` and `MetadataRefusal`. The metadata log also
- * stores these answers, because a repeated request gets the answer of the first request.
+ * stores these answers, because a retry gets the same answer as the original request.
  */
 import { assertUnreachable } from '../../base/assert.ts';
 import { parseClusterId, parseIncarnationId, parseTopicId, type BrokerId, type TopicId } from '../../base/ids.ts';

@@ -95,7 +95,7 @@ export function foundingSetToWire(set: FoundingSet): WireFoundingSet {
 }
 
 /**
- * The function does not check that the cluster id is the hash of the voters, because `checkFoundingSet` does this
+ * The cluster id must be the hash of the voters. This function does not check it, because `checkFoundingSet` does so
  * later.
  */
 export function foundingSetFromWire(message: WireFoundingSet): FoundingSet {

@@ -1,7 +1,7 @@
 /**
  * Messages between the replicas of two brokers: `odradek.internal.v1.ReplicateRequest` and `ReadBatchesRequest`.
- * ReverseWriter encodes the two most frequent messages, `push` and `progress`, so that the batches need no copy. The
- * codec does not validate the batches.
+ * ReverseWriter encodes the two most frequent messages, `push` and `progress`, so that the batches do not have to be
+ * copied. The codec does not validate the batches.
  */
 import { mergeAdjacentParts } from '../../base/adjacent-parts.ts';
 import { assertUnreachable } from '../../base/assert.ts';
@@ -389,12 +389,12 @@ function writeNumbers(writer: ReverseWriter, numbers: readonly PartitionNumber[]
 }
 
 function writeMessage(writer: ReverseWriter, { number, message }: PartitionMessageFrame<PartitionMessage>): void {
-  // The content of a push includes its batches. The length of the writer already includes the size of these batches
-  // (`followingBytes`), so the content begins at the length 0.
+  // The content of a push includes its batches. `writer.length` already counts these batches (`followingBytes`), so
+  // `lengthBefore` must be 0 for a push.
   const lengthBefore = message.type === 'push' ? 0 : writer.length;
   writeBody(writer, message);
-  // `placedAt` has the highest field number, but is encoded before the batches of a push, because the batches must be
-  // the last bytes.
+  // `placedAt` has the highest field number, but is encoded before the batches of a push. The batches must be the last
+  // bytes of the message.
   writer.number(messageField.placedAt, message.placedAt);
   writer.number(messageField.session, message.session);
   writer.number(messageField.brokerEpoch, message.brokerEpoch);
