@@ -1,6 +1,7 @@
 /**
- * Demonstrates a failover: writes numbered records, kills the leader of a partition and the leader of the quorum, and then
- * verifies that all acknowledged records are in the topic. local.mjs calls this module and controls the processes.
+ * Demonstrates a failover. The demo writes numbered records, and kills the leader of a partition and the leader of the
+ * quorum. Then it verifies that all acknowledged records are in the topic. The script local.mjs calls this module and
+ * controls the processes.
  */
 import { writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -15,8 +16,8 @@ const pollMs = 20;
 const waitMsMax = 30_000;
 
 /**
- * `connect` is the function of the client library, and `brokers` are endpoints. The functions `nodeName`, `kill` and
- * `restart` take a node id. `recordFile` is the path of a file that lists all acknowledged records. The function
+ * `connect` comes from the client library, and `brokers` is a list of endpoints. The functions `nodeName`, `kill` and
+ * `restart` take a node id. `recordFile` is the path of a file that lists all acknowledged records. `demoFailover`
  * returns true if all records are correct.
  */
 export async function demoFailover({ connect, brokers, recordFile, ...processes }) {
@@ -72,8 +73,7 @@ async function failover({ what, find, processes: { nodeName, kill, restart }, pr
 }
 
 /**
- * Calls `find` again and again until `find` returns a result. Errors are ignored, because `find` can call the killed
- * node.
+ * Retries `find` until it returns a result. Errors are ignored, because `find` may send a request to the killed node.
  */
 async function until(condition, find) {
   const endMs = performance.now() + waitMsMax;

@@ -44,7 +44,7 @@ const firstBroker = 11;
 const linesShownMax = 30;
 const stopMsMax = 15_000;
 const pageMsMax = 5_000;
-/** Time after which `status` reports that a running node does not answer. */
+/** How long `status` waits for a running node before it reports that the node does not answer. */
 const answerMsMax = 2_000;
 
 const node = (kind, id) => ({
@@ -59,7 +59,7 @@ const node = (kind, id) => ({
   logFile: join(dataFolder, `${kind}-${id}.log`),
 });
 
-// If the reader closes the pipe, as in `make quorum | head -1`, the command still starts all nodes.
+// The script must start all nodes even if its output pipe is closed, as in `make quorum | head -1`.
 process.stdout.on('error', ({ code, message }) => {
   if (code !== 'EPIPE') fail(`cannot write the output: ${message}`);
 });
@@ -145,8 +145,8 @@ Kafka clients connect to ${kafka}. Next steps:
 }
 
 /**
- * Returns the option `-b` if a command without this option would use another cluster, such as the cluster of the
- * current context. Otherwise, the function returns an empty string.
+ * Returns the option `-b` for the local cluster, or an empty string if commands do not need the option. They need it,
+ * for example, if the current context points to another cluster.
  */
 function brokersOption(nodes) {
   const clusterOf = (...option) => odradek([...option, '-o', 'name', 'cluster', 'info']).stdout;
@@ -154,7 +154,7 @@ function brokersOption(nodes) {
 }
 
 /**
- * Ends the script with an error if the existing quorum does not have as many voters as `voters`, because this script
+ * Ends the script with an error if the size of the existing quorum differs from the length of `voters`. This script
  * cannot add or remove voters.
  */
 function checkQuorumSize(voters) {
@@ -164,8 +164,8 @@ function checkQuorumSize(voters) {
 }
 
 /**
- * Ends the script with an error, because the data folder contains a different cluster than the one that the user wants
- * to start. `target` is the command that the user typed.
+ * Ends the script with an error: the user wants to start one cluster, but the data folder contains another. `target` is
+ * the command that the user typed.
  */
 function refuseOtherCluster(existing, target) {
   const folder = shownPath(dataFolder);
@@ -277,7 +277,7 @@ async function status() {
     const pid = findProcess(each);
     const isLeader = kind === 'voter' && id === leaderId;
     const broker = brokers.find(({ brokerId }) => brokerId === id);
-    // The cluster detects a stopped node only after some heartbeats are missing.
+    // The cluster detects a stopped node only after the node has missed some heartbeats.
     if (pid === undefined && (isLeader || broker?.state === 'active')) undetected.push(name);
     if (pid === undefined) return [name, 'down', api, '-', '-', '-', '-'];
     const role = kind === 'broker' ? '-' : isLeader ? 'leader' : 'voter';
@@ -391,7 +391,7 @@ function logText(line) {
 }
 
 async function down() {
-  // The script stops the brokers first, because they need the quorum to transfer their leaderships.
+  // The script stops the brokers first, because a broker can transfer its leaderships only while the quorum runs.
   const stopped = (await stopAll(known('broker'))) + (await stopAll(known('voter')));
   console.log(
     stopped === 0 ? 'no node is running' : `The data stays. Start the cluster again with: make ${startTarget()}`,

@@ -1,6 +1,6 @@
 /**
- * Creates the files of a release in build/release: the npm package, the files that the container image and systemd
- * need, and the checksums. `make release` compiles the program and then calls this script.
+ * Creates the files of a release in build/release: the npm package, the files for the container image and for systemd,
+ * and the checksums. `make release` compiles the program and then calls this script.
  */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

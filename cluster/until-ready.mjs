@@ -3,8 +3,8 @@
  */
 
 /**
- * The start has failed if no node changes its state for this time. The complete start can take longer, for example on a
- * busy machine or after a crash with much data.
+ * The start fails if no node changes its state within this time. The whole start can take longer, for example on a busy
+ * machine, or when large logs are recovered after a crash.
  */
 const unchangedMsMax = 60_000;
 /** If all nodes are ready within this time, the function prints nothing. */
@@ -14,8 +14,8 @@ const pollMs = 200;
 
 /**
  * `findReasons` returns a sentence for each node that is not ready, such as "voter 2: it is starting". `untilReady`
- * returns undefined if all nodes are ready. If the sentences have not changed for a minute, `untilReady` returns these
- * sentences.
+ * returns undefined if all nodes are ready. If the sentences have not changed for a minute, `untilReady` gives up and
+ * returns them.
  */
 export async function untilReady({ findReasons, print, now, sleep }) {
   let latest = '';

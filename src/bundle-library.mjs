@@ -19,7 +19,8 @@ const outdir = resolve(process.argv[2]);
 const { metafile } = await build({
   entryPoints: { index: join(source, 'index.ts'), 'testing/index': join(source, 'testing/index.ts') },
   outdir,
-  // Shared chunks are one folder below FOLDER, like `testing/index.js`, so both find files of the package at the same relative path.
+  // Shared chunks are one folder below FOLDER, like `testing/index.js`. Both can therefore use the same relative paths
+  // to the package's files.
   chunkNames: 'shared/[name]-[hash]',
   bundle: true,
   splitting: true,
@@ -38,11 +39,12 @@ const { metafile } = await build({
 });
 writeLicenses(join(outdir, 'licenses.txt'), metafile);
 
-// The declarations must not import types of packages that the bundles contain. No user of the library needs these types.
+// The declarations must not import types from bundled packages. No user of the library needs these types.
 writeFileSync(join(outdir, 'wire/protobuf-runtime.d.ts'), 'export interface Reader {}\nexport interface Writer {}\n');
 const importedTypes = /^import type \{ (.+) \} from '(?![.]|node:).+';$/gm;
 
-// The declarations use types of Node.js, and a compiler without the setting `types` loads these types only by a reference.
+// The declarations use Node.js types. Without the setting `types`, the compiler loads them only if a reference
+// directive names them.
 for (const entry of ['index.d.ts', 'testing/index.d.ts']) {
   const file = join(outdir, entry);
   writeFileSync(file, `/// <reference types="node" />\n${readFileSync(file, 'utf8')}`);

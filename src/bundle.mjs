@@ -1,6 +1,6 @@
 /**
- * Bundles the `odradek` command: one chunk per group of commands replaces about four hundred modules, which Node.js
- * would otherwise find, read and compile one by one. The bundle saves more than half of the time until a node answers.
+ * Bundles the `odradek` command into one chunk per group of commands. Otherwise, Node.js would find, read and compile
+ * about four hundred modules one by one. The bundle saves more than half of a node's startup time.
  *
  *   node src/bundle.mjs FOLDER     writes FOLDER/main.js, which is src/cli/chunk-loader.ts, and the chunks that it loads
  *

@@ -1,8 +1,8 @@
 /**
- * Settings that both bundles share: which packages they contain, and how.
+ * Settings that both bundles share: which packages are bundled, and how.
  *
- * The bundles contain the code of all packages that are written in JavaScript. npm therefore installs only packages with
- * native code and WebAssembly, which are the `dependencies` in package.json.
+ * The bundles contain the code of all packages that are written in JavaScript. npm therefore installs only packages
+ * with native code and WebAssembly, which are the `dependencies` in package.json.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -22,8 +22,8 @@ const levelBinding = {
 };
 
 /**
- * Modules that a package loads at the start, although Odradek rarely or never calls them. `importer` is the package,
- * `name` is the module, and `call` is the only function that the package calls.
+ * Modules that a package loads at startup, although Odradek rarely or never needs them. `importer` is the package, and
+ * `name` is the module. `call` is the only function of the module that the package uses.
  */
 const lateModules = [
   { importer: '@grpc/grpc-js', name: '@grpc/proto-loader', call: 'loadSync' },
@@ -47,8 +47,8 @@ const loadedWhenCalled = {
 };
 
 /**
- * Minifies the code of other packages and generated code, because Node.js reads all code at every start. The code of
- * Odradek keeps its names, so that stack traces are readable.
+ * Minifies generated code and third-party code, because Node.js reads all code at every start. The code of Odradek
+ * keeps its names, so that stack traces are readable.
  */
 const shortenOthers = {
   name: 'shorten-others',

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /**
- * Entry point of the `odradek` command. After an uncaught error, such as a violated invariant, the process logs the
- * error and ends, because its data in memory may be wrong.
+ * Entry point of the `odradek` command. After an uncaught error, such as a violated invariant, the data in memory may
+ * be wrong. The process therefore logs the error and exits.
  */
 import { runCommandLine } from './cli/command-line.ts';
 import { processTerminal } from './cli/terminal.ts';
@@ -12,8 +12,7 @@ process.on('uncaughtException', endProcess);
 process.on('unhandledRejection', endProcess);
 
 runCommandLine(process.argv.slice(2), terminal).then(async (exitCode) => {
-  // If another program reads the output slowly, a part of the output is still in memory. `process.exit` would discard
-  // this part.
+  // If another program reads the output slowly, some output is still buffered, and `process.exit` would discard it.
   await terminal.drain();
   process.exit(exitCode);
 }, endProcess);

@@ -21,13 +21,13 @@ type Chunk = (module: Module, exports: object, require: Require, programUrl: str
 type Require = ((name: string) => unknown) & Pick<NodeJS.Require, 'resolve'>;
 
 /**
- * Time from the start of the process until a node saves its compiled code. V8 has then compiled all functions that a
- * start needs.
+ * Time from the start of the process until a node saves its compiled code. By that time, V8 has compiled all functions
+ * that are needed for startup.
  */
 const saveAfterMs = 5_000;
 /**
- * Time from the start of the process until a node saves its compiled code again. V8 has then usually compiled the
- * functions that handle the first requests of clients.
+ * Time from the start of the process until a node saves its compiled code again. By that time, V8 has usually compiled
+ * the functions that handle the first requests of clients.
  */
 const saveAgainAfterMs = 30_000;
 const checksumBytes = 4;
@@ -97,9 +97,9 @@ function readCompiled(name: string): Buffer | undefined {
 }
 
 /**
- * V8 stores its flags in the compiled code, and a process with other flags cannot use this code. This function
- * therefore resets `--heap-growing-percent`, the only flag that a running node changes. `adapters/vitals.ts` sets the
- * flag again within a second.
+ * V8 stores its flags in the compiled code, and a process with different flags cannot use this code. A running node
+ * changes only the flag `--heap-growing-percent`, so this function resets that flag. `adapters/vitals.ts` sets the flag
+ * again within a second.
  */
 function restoreFlags(): void {
   setFlagsFromString('--heap-growing-percent=0');
@@ -119,7 +119,7 @@ function saveCompiled(): void {
       renameSync(`${path}.${process.pid}`, path);
     }
   } catch {
-    // The user has no permission to write to the folder of the program, so every start compiles the code again.
+    // If the user cannot write to the program's folder, the code is compiled again at every start.
   }
 }
 

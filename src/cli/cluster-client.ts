@@ -32,15 +32,15 @@ interface CallOptions {
   readonly needsLeader?: boolean;
   /**
    * Total time for which the caller repeats failed calls. If this time expires, the error message recommends a longer
-   * timeout. Default: the timeout of one call.
+   * timeout. The default is the timeout of one call.
    */
   readonly retryMsMax?: number | undefined;
 }
 
 /**
  * Runs `work`, which makes admin calls. The client calls the nodes in the order of `--brokers`. If no node answers,
- * `callCluster` fails at once. If the quorum has no leader, the called node returns its own metadata, and `callCluster`
- * prints a warning that this metadata may be outdated. With `needsLeader`, `callCluster` waits for a leader instead.
+ * `callCluster` fails at once. If the quorum has no leader, a node answers with its local metadata. In that case,
+ * `callCluster` warns that the metadata may be outdated. With `needsLeader`, `callCluster` waits for a leader instead.
  */
 export async function callCluster<Value>(
   context: CommandContext,
@@ -127,8 +127,8 @@ function cliErrorOf(error: unknown, options: CommonOptions): unknown {
 const wrongNodeHint = 'the node may run another release, or another program may use this address';
 
 /**
- * Returns true if `make quorum` can restart the stopped nodes, because `brokers` contains only ports that `make quorum`
- * uses. For a cluster at other ports, `make quorum` would start a second cluster.
+ * Returns true if `brokers` contains only the ports of `make quorum`. In that case, the user can restart stopped nodes
+ * with `make quorum`. For a cluster at other ports, `make quorum` would start a second cluster.
  */
 export function isMakeQuorum({ brokers }: CommonOptions): boolean {
   return isOnThisMachine(brokers) && brokers.every((endpoint) => /:708[1-3]$/.test(endpoint));
@@ -164,8 +164,8 @@ export function failureOf({ code, message, facts, mayHaveHappened }: OdradekErro
   // message does not contain its name.
   const { option: _option, ...shownFacts } = facts;
   const { endpoint, method, reason: why } = facts;
-  // The client calls `LogService` only after a node has sent the cluster metadata. If the called broker does not
-  // answer, the other nodes of the cluster may still work.
+  // The client calls `LogService` only after a node has sent the cluster metadata. So even if this call gets no answer,
+  // the other nodes may still work.
   const isLeaderCall = String(method).startsWith('odradek.v1.LogService/');
   if (code === 'cannot-connect' && typeof why === 'string' && !isLeaderCall) return unreachable(why, options);
   if (code === 'unsupported-method')

@@ -16,17 +16,17 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
     if (error instanceof CommanderError && error.exitCode === 0) return exitCodes.ok;
     if (error instanceof ReportedExit) return error.exitCode;
     const command = findCommand(root, words);
-    // All errors of `odradek check` get the exit code 3. Monitoring systems would read exit code 2, which other
-    // commands use for wrong usage, as a critical problem of the cluster.
+    // All errors of `odradek check` get the exit code 3. Other commands use exit code 2 for usage errors, but a
+    // monitoring system would read 2 as a critical problem of the cluster.
     const exitOf = (exit: CliFailure['exit']): CliFailure['exit'] =>
       /^odradek check\b/.test(command) ? 'unknown' : exit;
-    // Commander has already printed the help of a command group that the user typed without a command.
+    // The user typed a command group without a command, and Commander has already printed the group's help.
     if (error instanceof CommanderError && error.code === 'commander.help') return exitCodes[exitOf('usage')];
     const failure = failureOf(error, command, words);
     if (failure === undefined) throw error;
     const exit = exitOf(failure.exit);
     // An error message of the API contains names of API fields. Only users of `odradek rpc` know these fields. For all
-    // other commands, `withOptionNames` replaces them by the names of command-line options.
+    // other commands, `withOptionNames` replaces them with the names of command-line options.
     const translated = command === 'odradek rpc' ? failure : withOptionNames(failure);
     terminal.err(renderFailure({ ...translated, exit }, wantsJson(words)));
     return exitCodes[exit];
@@ -38,7 +38,7 @@ function wordsToParse(words: readonly string[]): string[] {
   return words.length === 1 && words[0] === '--version' ? ['version'] : [...words];
 }
 
-/** Hints for options of Kafka's command-line tools. */
+/** Hints for users who type an option from Kafka's command-line tools. */
 const kafkaOptionHints: ReadonlyMap<string, string> = new Map([
   ['--from-beginning', 'instead of --from-beginning, use --from start, which is the default of `odradek consume`'],
   [
@@ -63,7 +63,7 @@ function failureOf(error: unknown, command: string, words: readonly string[]): C
   return { exit: 'usage', message, hint: [...hints, `${command} --help lists the commands and options`].join(';\n') };
 }
 
-/** Returns, for example, `odradek topic create`. */
+/** Returns the full name of the command, for example `odradek topic create`. */
 function findCommand(root: Command, words: readonly string[]): string {
   let command = root;
   const names = [root.name()];

@@ -867,7 +867,7 @@ function addCompletion(root: Command, terminal: Terminal): void {
     .action(async (words: readonly string[], _options: unknown, command: Command) => {
       const { completions } = await import('./tools/completion.ts');
       const topics = async (): Promise<readonly string[]> => {
-        // The shell waits for the possible completions of the typed word, so the timeout is short.
+        // The timeout is short, because the shell is blocked until it gets the completions.
         const options = { ...readCommonOptions(command.optsWithGlobals<WrittenOptions>()), timeoutMs: 800 };
         const { topicNamesAt } = await import('./remote-commands.ts');
         return topicNamesAt(terminal, options);
@@ -899,8 +899,8 @@ async function withCluster(command: Command, terminal: Terminal, work: RemoteWor
 }
 
 /**
- * Returns the action of a command that calls a cluster. The action calls the function `name` of `remote-commands.ts`
- * with the values of `first`, followed by the arguments and options that the user typed.
+ * Returns the action of a command that calls a cluster. The action calls the function `name` in `remote-commands.ts`.
+ * It passes the values of `first`, followed by the arguments and options that the user typed.
  */
 function remoteAction(terminal: Terminal, name: keyof RemoteCommands, ...first: readonly unknown[]) {
   return (...values: unknown[]): Promise<void> =>

@@ -10,7 +10,7 @@ export const exitCodes = {
   failed: 1,
   usage: 2,
   'not-found': 3,
-  /** For `odradek check`: monitoring systems read exit code 3 as unknown. */
+  /** `odradek check` uses this exit code, which means "unknown" to monitoring systems. */
   unknown: 3,
   conflict: 4,
   'not-authorised': 5,
@@ -51,7 +51,7 @@ export function suggestNearestName(error: CliError, written: string, known: Iter
   return nearest === undefined ? error : new CliError({ ...error.failure, hint: `did you mean ${nearest}?` }, error);
 }
 
-/** A command throws this error to end the process with an exit code, after the command has printed all its output. */
+/** Ends the process with an exit code. A command throws this error after it has printed all its output. */
 export class ReportedExit extends Error {
   override readonly name = 'ReportedExit';
   readonly exitCode: number;

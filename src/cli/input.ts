@@ -1,6 +1,6 @@
 /**
  * Reads arguments and option values. The functions throw a usage error if a value is invalid. The parameter `what` is
- * the name of the argument or option for this error.
+ * the name of the argument or option, and appears in the error message.
  */
 import { parseBrokerId, type BrokerId } from '../base/ids.ts';
 import type { Result } from '../base/result.ts';
@@ -87,15 +87,15 @@ interface Confirmation<Reply> {
   readonly change: (validateOnly: boolean) => Promise<Reply>;
   /**
    * Returns true if the change would have an effect. `reply` is the reply to the dry run. If the function returns
-   * false, the command does not ask for a confirmation. Default: the command always asks.
+   * false, the command does not ask for a confirmation. If `hasEffect` is undefined, the command always asks.
    */
   readonly hasEffect?: (reply: Reply) => boolean;
 }
 
 /**
- * Asks the user for a confirmation before a change that can lose data. The function first runs the change as a dry run,
- * so that it does not ask the user about an impossible change. If a script runs the command, the function makes the
- * change without a question.
+ * Asks the user for a confirmation before a change that can lose data. The function first makes a dry run, so the user
+ * is never asked about an impossible change. If a script runs the command, the function makes the change without
+ * asking.
  */
 export async function confirmChange<Reply>(terminal: Terminal, confirmation: Confirmation<Reply>): Promise<Reply> {
   const { action, name, options, change, hasEffect = () => true } = confirmation;

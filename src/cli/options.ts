@@ -1,5 +1,5 @@
 /**
- * The options of all commands, and the file that contains the contexts (the names of clusters).
+ * The options that all commands share, and the file that stores the contexts. A context is a name for a cluster.
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -21,11 +21,14 @@ export interface OutputOptions {
 export interface CommonOptions extends OutputOptions {
   /** A command tries these endpoints in order. */
   readonly brokers: readonly string[];
-  /** The environment variable or the context that contains `brokers`; undefined if the user typed `--brokers`. */
+  /**
+   * The environment variable or the context from which `brokers` was read. It is undefined if the user typed
+   * `--brokers`.
+   */
   readonly brokersFrom?: string;
   readonly timeoutMs: number;
   readonly progressTimeoutMs: number;
-  /** TLS settings for connections to the nodes; undefined for a cluster without TLS. */
+  /** TLS settings for connections to the nodes, or undefined for a cluster without TLS. */
   readonly tls?: ChannelTls | undefined;
   /**
    * True if the user has chosen a cluster. If false, `brokers` contains the usual endpoints on this machine, and
@@ -65,7 +68,7 @@ export function readCommonOptions(written: WrittenOptions): CommonOptions {
     isClusterNamed: named !== undefined,
     output,
     timeoutMs: readTimeout(written.timeout ?? '5s'),
-    // This timeout is longer than the election of a leader, even on a busy machine.
+    // This timeout is longer than a leader election takes, even on a busy machine.
     progressTimeoutMs: readTimeout(written.timeout ?? '1m'),
   };
 }
@@ -119,9 +122,8 @@ function readNamedCluster({ brokers, context }: WrittenOptions): NamedCluster | 
 }
 
 /**
- * Adds the credentials of the context `contextName` to `cluster`. If the user has named no context, the function uses
- * the current context, but only if this context contains all endpoints of `cluster`. Otherwise, the command could send
- * the password to a cluster for which it is not meant.
+ * Adds the credentials of the context `contextName` to `cluster`. The default is the current context, but only if it
+ * contains all endpoints of `cluster`. Without this check, the command could send the password to the wrong cluster.
  */
 function withCredentials(cluster: NamedCluster, contextName?: string): NamedCluster {
   const contexts = readContexts();
@@ -143,7 +145,7 @@ function clusterOf(contexts: ClusterContexts, name: string): NamedCluster {
   return { brokers, brokersFrom: `the context ${name}`, tls: stored && tlsOf(stored) };
 }
 
-/** `ca` and `cert` are contents of PEM files; `cert` contains a private key and its certificate. */
+/** `ca` and `cert` hold the contents of PEM files. `cert` contains a private key and its certificate. */
 export interface StoredCredentials {
   readonly ca?: string;
   readonly cert?: string;
@@ -155,8 +157,8 @@ export interface StoredCredentials {
 
 /** Returns the credentials from the options or the environment, or undefined if neither contains credentials. */
 export function readCredentials({ cert, ca, user, tokenFile }: CredentialOptions): StoredCredentials | undefined {
-  // If the user typed --cert, --user or --token-file, the command ignores the certificate, the user name and the tokens
-  // in the environment.
+  // If the user typed --cert, --user or --token-file, the command ignores the environment variables for the
+  // certificate, the user name and the tokens.
   const isGiven = [cert, user, tokenFile].some((option) => option !== undefined);
   const environment = isGiven ? {} : process.env;
   const {

@@ -23,7 +23,7 @@ export interface Column {
 }
 
 export interface ListColumn<Row> extends Column {
-  /** True if only `--output wide` prints the column. */
+  /** If true, the column is printed only with `--output wide`. */
   readonly isWide?: boolean;
   readonly cell: (row: Row) => string;
 }
@@ -115,7 +115,9 @@ export async function yamlPrinter(): Promise<(value: unknown) => string> {
 }
 
 export interface WatchOptions {
-  /** Interval that the user typed after `--watch`; true if the user typed `--watch` without an interval. */
+  /**
+   * Interval that the user typed after `--watch`. The value is `true` if the user typed `--watch` without an interval.
+   */
   readonly watch?: string | true;
 }
 
@@ -172,9 +174,10 @@ export interface WaitLine {
 }
 
 /**
- * Shows a line if a command waits for longer than a second, for example `waiting for partitions of group billing (12s,
- * until ctrl-C)`. With a limit, the line shows the remaining time: `waiting for topic orders (48s left, --timeout)`. If
- * the terminal already has such a line, the function shows nothing.
+ * Shows a status line if a command waits longer than a second, for example
+ * `waiting for partitions of group billing (12s, until ctrl-C)`. With a time limit, the line shows the remaining time:
+ * `waiting for topic orders (48s left, --timeout)`. If the terminal already has a status line, the function shows
+ * nothing.
  */
 export function waitLine(
   { terminal, clock }: Pick<TimedPrinting, 'terminal' | 'clock'>,
@@ -222,7 +225,7 @@ export interface RecordProgress {
 const barLength = 20;
 
 /**
- * Shows `[####................] 1200 records written, 400/s`, with the average rate since the call of `recordProgress`.
+ * Shows `[####................] 1200 records written, 400/s`, with the average rate since `recordProgress` was called.
  */
 export function recordProgress(terminal: Terminal, clock: Clock, verb: 'read' | 'written'): RecordProgress {
   const line = progressLine(terminal, clock);

@@ -7,7 +7,7 @@ import type { OutputOptions } from './options.ts';
 import { printDetails } from './output.ts';
 import type { Terminal } from './terminal.ts';
 
-/** Returns the version in `package.json`, which is two folders above this file in the sources and in the build. */
+/** Returns the version in `package.json`, which is two folders above this file in both the sources and the build. */
 export function releaseVersion(): string {
   const file = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
   return (JSON.parse(file) as { readonly version: string }).version;

@@ -1,6 +1,6 @@
 /**
- * All commands that call a cluster, and the gRPC client that they use. One module contains all these commands, because
- * the bundler would otherwise create dozens of small files, and every start of the program would read them.
+ * All commands that call a cluster, and the gRPC client that they use. One module contains all these commands.
+ * Otherwise, the bundler would create dozens of small files, and the program would read them at every start.
  */
 import { clientNetwork } from '../adapters/client-network.ts';
 import { NodeClock } from '../adapters/clock.ts';
@@ -38,12 +38,12 @@ export async function realContext(terminal: Terminal, options: CommonOptions): P
   const clock = new NodeClock();
   const startedAtMs = clock.monotonicMs();
   const found = await findLocalCluster(network, options);
-  // The time that `findLocalCluster` has needed counts towards the option --timeout.
+  // The time spent in `findLocalCluster` counts towards the option --timeout.
   const timeoutMs = Math.max(1, Math.ceil(found.timeoutMs - (clock.monotonicMs() - startedAtMs)));
   return { terminal, options: { ...found, timeoutMs }, network, clock, random: new NodeRandom() };
 }
 
-/** Each function takes a context, then the arguments and the options of the command line. */
+/** The parameters of each function are a context, followed by the command-line arguments and options. */
 export const remoteCommands = {
   abortTransaction,
   addVoter,
@@ -107,7 +107,7 @@ export const remoteCommands = {
 
 export type RemoteCommands = typeof remoteCommands;
 
-/** Returns the names of all topics, or an empty list if no cluster answers or if several clusters answer. */
+/** Returns the names of all topics. The list is empty if no cluster answers or if several clusters answer. */
 export async function topicNamesAt(terminal: Terminal, options: CommonOptions): Promise<readonly string[]> {
   return realContext(terminal, options).then(fetchTopicNames, () => []);
 }

@@ -1,6 +1,7 @@
 /**
- * Types of settings: each type reads a value from the YAML file, the environment or a flag. The problem in a result is
- * the end of a sentence, such as "is not a duration" in "quorum.heartbeat is 5 parsecs, which is not a duration".
+ * Types of settings: each type reads a value from the YAML file, the environment or a flag. If the value is invalid,
+ * the result contains the end of an error message. An example is "is not a duration" in "quorum.heartbeat is 5 parsecs,
+ * which is not a duration".
  */
 import { findHostAndPort, isDialable } from '../base/endpoint.ts';
 import { ok, refused, type Result } from '../base/result.ts';
@@ -34,12 +35,12 @@ function setting<Value>(description: Description, read: Setting<Value>['read']):
 export function text(description: Description): Setting<string> {
   return setting(description, (written) => {
     if (typeof written === 'object') return refused('is a list instead of a string');
-    // An unset shell variable can cause an empty value, which would mean the working directory.
+    // The value can be empty because of an unset shell variable. An empty path would mean the working directory.
     return written === '' ? refused('is empty') : ok(String(written));
   });
 }
 
-/** A setting with a text. By default, the setting is empty, and its value is undefined. */
+/** A setting whose value is a string. By default, the setting is empty, and its value is undefined. */
 export function optionalText(description: Pick<Description, 'about'>): Setting<string | undefined> {
   return setting({ ...description, default: '' }, (written) => {
     if (typeof written === 'object') return refused('is a list instead of a string');

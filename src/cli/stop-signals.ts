@@ -1,15 +1,15 @@
 /**
- * Handles SIGTERM and SIGINT in commands that run until a signal stops them. After the first signal, a running
- * command finishes its work and ends, and a starting command ends immediately. After a second signal, the process always
- * ends immediately.
+ * Handles SIGTERM and SIGINT in commands that run until a signal stops them. After the first signal, the command
+ * finishes its work and ends. If the command is still starting, it ends immediately. After a second signal, the process
+ * always ends immediately.
  */
 
 const signalNumbers = { SIGINT: 2, SIGTERM: 15 } as const;
 export type StopSignal = keyof typeof signalNumbers;
 
 /**
- * In a container, the main process needs a handler from its start on, because Linux ignores signals without a handler
- * for the process with id 1.
+ * In a container, the main process needs a signal handler from the start. This process has id 1, so Linux ignores all
+ * signals for which it has no handler.
  */
 export class StopSignals {
   readonly #first: Promise<StopSignal>;

@@ -9,9 +9,9 @@ import { replaceProgramName } from '../base/caller-names.ts';
 const newline = 0x0a;
 
 /**
- * Yields the lines of the input. If several lines end in one chunk, the function yields these lines in one list. A line
- * that is not valid UTF-8 is a Buffer. `node:readline` cannot be used, because it also ends a line at a carriage return
- * and at Unicode line separators, which can be part of a record.
+ * Yields the lines of the input. If several lines end in one chunk, the function yields these lines in one list. If a
+ * line is not valid UTF-8, it is yielded as a Buffer. `node:readline` cannot be used, because it also ends a line at a
+ * carriage return or a Unicode line separator. These characters can be part of a record.
  */
 export async function* pipedLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<readonly (string | Buffer)[], void> {
   let incomplete: Buffer[] = [];
@@ -59,7 +59,7 @@ const npmFolder = join('node_modules', '.bin');
 
 /**
  * Returns `odradek`, `npx odradek` or `node dist/bin/main.js`. Messages and help texts in the code contain `odradek`,
- * and the terminal replaces this word.
+ * and the terminal replaces this word with the result.
  */
 export function findProgramName({ program, workingFolder, searchPath }: ProgramLocation): string {
   const target = realPath(program);
@@ -97,14 +97,16 @@ export interface Terminal {
   readonly canAsk: boolean;
   /** Writes to stdout. If stdout is a terminal, the method escapes control characters. */
   out(text: string | Uint8Array): void;
-  /** Writes a text with commands to stdout. In these commands, the method replaces `odradek` by the program's name. */
+  /**
+   * Writes a text with commands to stdout. In these commands, the method replaces `odradek` with the program's name.
+   */
   outHelp(text: string): void;
   /** Writes a message to stderr. If the message contains commands, `odradek` is replaced by the program's name. */
   err(text: string): void;
   /** Writes a progress line. The next output replaces this line. */
   rewriteLine(text: string): void;
   clearScreen(): void;
-  /** After this call, the process continues even if its output cannot be written; nodes use this method. */
+  /** After this call, the process continues even if its output cannot be written. Nodes use this method. */
   ignoreOutputErrors(): void;
   /** Waits until the output is written. After a call of `ignoreOutputErrors`, the method does not wait. */
   drain(): Promise<void>;
@@ -112,7 +114,7 @@ export interface Terminal {
   readLine(prompt: string): Promise<string | Buffer | undefined>;
   /** Waits for at least one line. The result is undefined at the end of the input. */
   readLines(prompt: string): Promise<readonly (string | Buffer)[] | undefined>;
-  /** The part of the input that was read, from 0 to 1; undefined if the input is not a file. */
+  /** The fraction of the input that has been read, from 0 to 1. It is undefined if the input is not a file. */
   readonly inputFraction: number | undefined;
 }
 
@@ -182,8 +184,8 @@ export function processTerminal(): Terminal {
       if (!endsOnOutputError) return;
       for (const stream of [process.stdout, process.stderr])
         if (stream.writableLength > 0) await new Promise<void>((resolve) => void stream.write('', () => resolve()));
-      // If stdout has failed, the handler of the event `error` ends the process with the right exit code. The promise
-      // of `drain` therefore never resolves, because the caller would end the process with another exit code.
+      // If stdout has failed, the handler of the event `error` ends the process with the right exit code. In that case,
+      // `drain` must never resolve, because its caller would end the process with a different exit code.
       if (process.stdout.errored !== null) await new Promise(() => {});
     },
     ...lineReader(),
@@ -255,7 +257,7 @@ export function dim(terminal: Terminal, text: string): string {
 /**
  * C0 and C1 control characters, DEL and bidirectional controls. With these characters, a record or a message from
  * another machine could change the window title, hide text or send input to the shell. `escapeControls` does not escape
- * line breaks, tabs and the styles of `bold` and `dim`.
+ * line breaks, tabs or the styles of `bold` and `dim`.
  */
 const controls =
   // oxlint-disable-next-line no-control-regex

@@ -1,5 +1,5 @@
 /**
- * Converts data to YAML; the program loads this file only when a command prints YAML, because the YAML library makes
+ * Converts data to YAML. The program loads this file only when a command prints YAML, because the YAML library makes
  * each start slower. This file is necessary because `import('yaml')` has no named exports in the bundle.
  */
 import { stringify } from 'yaml';

@@ -24,10 +24,7 @@ import { isTypedTopic, type TypedTopic } from './topic.ts';
 import { TransactionSender, type Transaction } from './transaction.ts';
 
 export interface ClientOptions extends CallOptions {
-  /**
-   * Addresses of one or more nodes, each as host:port. The client discovers the other nodes of the cluster from these
-   * nodes.
-   */
+  /** Addresses of one or more nodes, each as host:port. The client asks them for the other nodes of the cluster. */
   readonly brokers: readonly string[];
   /** Name of the program. The brokers use this name in their logs, and show it as the client id of group members. */
   readonly clientId?: string;
@@ -49,8 +46,8 @@ export function createContext(
   checkBrokers(brokers);
   const channels = new NodeChannels(ports.network, headersOf(options));
   const view = new ClusterView();
-  // A client first calls a random node, so that not all clients call the same node first. The `odradek` command calls
-  // the nodes in the order in which its user has listed them.
+  // A client starts with a random node, so that clients are spread over the nodes. The `odradek` command calls the
+  // nodes in the order in which its user has listed them.
   const first = commandTimeoutMs === undefined ? ports.random.integerBelow(brokers.length) : 0;
   const nodes = new NodeSelector(brokers, () => view.endpoints, first);
   const shared = { ...ports, channels, nodes, commandTimeoutMs, onOldMetadata };
@@ -107,8 +104,7 @@ export class OdradekClient implements AsyncDisposable {
   }
 
   /**
-   * Creates a consumer, which reads records. The consumer fetches no records before the program first reads from the
-   * consumer.
+   * Creates a consumer, which reads records. The consumer starts fetching only when the program first reads from it.
    */
   consumer<const Topic extends string | TypedTopic>(options: ConsumerOptions<Topic>): Consumer<RecordOf<Topic>> {
     this.#checkOpen();
@@ -126,7 +122,7 @@ export class OdradekClient implements AsyncDisposable {
 
   /**
    * Writes records to several partitions and commits consumer offsets in one transaction. The function `work` adds the
-   * records and offsets to the transaction. The promise resolves with the result of `work` when the transaction is
+   * records and offsets to the transaction. The promise resolves to the result of `work` when the transaction is
    * committed. If `work` or the transaction fails, the transaction has no effect.
    */
   transaction<Value>(
@@ -187,8 +183,8 @@ export class OdradekClient implements AsyncDisposable {
 }
 
 /**
- * Creates an error without the property `cause`, so that Node.js prints only a few lines if the program does not catch
- * the error.
+ * Creates an error without the property `cause`. If the program does not catch this error, Node.js prints only a few
+ * lines.
  */
 function connectError(problem: unknown, brokers: readonly string[]): unknown {
   if (!(problem instanceof OdradekError) || problem.code !== 'cannot-connect') return problem;

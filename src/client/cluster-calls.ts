@@ -1,6 +1,6 @@
 /**
- * Calls of a client to its cluster. If a call fails, the client repeats the call on another node, until a node answers
- * or the deadline of the call expires.
+ * Sends a client's calls to its cluster. If a call fails, the client repeats the call on another node, until a node
+ * answers or the deadline of the call expires.
  */
 import { uniqueIdFromBytes } from '../base/ids.ts';
 import { refused, type Result } from '../base/result.ts';
@@ -26,7 +26,7 @@ export interface NodeCall<Request, Reply> {
    * - `once`: the call is a change that the client does not repeat after a lost reply.
    */
   readonly effect: 'read' | 'repeatable' | 'once';
-  /** Time for which the node may delay its reply. The client adds this time to the timeout of an attempt. */
+  /** How long the node may delay its reply. The client adds this time to the timeout of an attempt. */
   readonly waitMs?: number;
   /** Description of the call for error messages, such as "create the topic orders". */
   readonly purpose: string;
@@ -44,9 +44,9 @@ export interface ClusterCallsContext {
    */
   readonly commandTimeoutMs?: number | undefined;
   /**
-   * Only the `odradek` command sets this function. With this function, the client can read metadata even if the quorum
-   * has no leader: it accepts the metadata of a single node, which may be outdated, and calls this function with the
-   * address of the node.
+   * Only the `odradek` command sets this function. If it is set, the client can read metadata even if the quorum has no
+   * leader. The client accepts the possibly outdated metadata of a single node, and calls this function with that
+   * node's address.
    */
   readonly onOldMetadata?: ((endpoint: string) => void) | undefined;
 }
@@ -65,15 +65,15 @@ interface RepeatedCall<Value> {
 /** If a node has not answered after this time, the client calls the next node. */
 export const attemptMsMax = 5_000;
 /**
- * If a node reports that the quorum has no leader, the client requests the latest metadata from the other nodes, and
- * waits at most this time for each of them. The limit is short, so that the client still has time to read outdated
- * metadata if no node reaches a leader.
+ * If a node reports that the quorum has no leader, the client requests the latest metadata from the other nodes. This
+ * is the timeout for each of these requests. The timeout is short, because the requests may all fail, and the client
+ * still needs time to read outdated metadata.
  */
 const otherNodeMsMax = 500;
 
 export class ClusterCalls {
   readonly #context: ClusterCallsContext;
-  /** Addresses of the nodes that reported that the quorum has no leader. */
+  /** Addresses of the nodes that reported a quorum without a leader. */
   readonly #leaderless = new Set<string>();
   readonly #outages: OutageLog;
   #isClosed = false;
@@ -117,8 +117,8 @@ export class ClusterCalls {
   }
 
   /**
-   * Calls one node. If this node has already reported that the quorum has no leader, and `onOldMetadata` is set, the
-   * client accepts outdated metadata from this node.
+   * Calls one node. If `onOldMetadata` is set, the client accepts outdated metadata, but only after this node has
+   * reported that the quorum has no leader.
    */
   async #callNode<Request, Reply>(call: NodeRequest<Request, Reply>): Promise<Result<Reply, OdradekError>> {
     const { channels, onOldMetadata } = this.#context;
@@ -159,7 +159,7 @@ export class ClusterCalls {
   }
 
   /**
-   * Calls `attempt` until it returns a result or an error that is not retriable, or until the deadline. If `attempt`
+   * Repeats `attempt` until it succeeds or returns a non-retriable error, or until the deadline expires. If `attempt`
    * throws an error, the method throws this error and does not retry.
    */
   async repeat<Value>(
@@ -181,8 +181,8 @@ export class ClusterCalls {
       const { problem } = result;
       isUnknown ||= problem.mayHaveHappened;
       hasAnswer ||= problem.code !== 'cannot-connect';
-      // A failed connection does not replace the error that a running node has returned, because the error of the
-      // running node explains the outage better.
+      // A connection error does not replace an error from a running node, because the node's error explains the outage
+      // better.
       if (latest === undefined || hasNodeAnswered(problem) || !hasNodeAnswered(latest))
         // An earlier attempt of the call may still take effect, even if the last attempt was rejected.
         latest = isUnknown && !problem.mayHaveHappened ? unknownOutcome(problem) : problem;
@@ -213,7 +213,7 @@ export class ClusterCalls {
       }
       nodes.switchFrom(endpoint);
       const { problem } = result;
-      // If no node answers, the metadata watch logs the outage, so this code logs only other errors.
+      // The metadata watch already logs an outage when no node answers. This code logs only other errors.
       if (problem.code !== 'cannot-connect' && isRetriable(problem))
         this.#outages.onFailure(purpose, { purpose }, problem.message);
       return result;
@@ -238,11 +238,11 @@ function hasNodeAnswered({ code, mayHaveHappened }: OdradekError): boolean {
 }
 
 function isTemporary({ action, code }: OdradekError): boolean {
-  // The quorum may reject a voter change or a leadership transfer for a long time. The client therefore reports the
-  // error, and does not retry the call.
+  // The quorum may keep rejecting a voter change or a leadership transfer for a long time. The client therefore reports
+  // the error, and does not retry the call.
   if (code === 'voter-change-refused' || code === 'transfer-failed') return false;
-  // The error `closed` can mean that the node has cancelled the call. A new attempt can then succeed. If the program
-  // has closed the client instead, `repeat` starts no new attempt.
+  // The error `closed` can mean that the node has cancelled the call. In that case, a new attempt can succeed. If the
+  // program has closed the client instead, `repeat` starts no new attempt.
   return action === 'retry-same' || code === 'node-stopping' || code === 'closed';
 }
 

@@ -59,12 +59,13 @@ class KnownMetadata {
 
 export class ClusterView {
   #known = new KnownMetadata();
-  /** Metadata that the client is receiving. The last message of this metadata has not arrived yet. */
+  /** Metadata that the client is still receiving: its last message has not arrived yet. */
   #incomplete: KnownMetadata | undefined;
   #revision: LogIndex = indexZero;
   /**
-   * Topics from the replies to metadata requests, with the metadata revision of each reply. If a watch later sends
-   * metadata of an older revision without one of these topics, the client adds the topic from this map.
+   * Topics from the replies to metadata requests, with the metadata revision of each reply. A watch can later send
+   * metadata that is older than a reply. If a topic from the reply is missing in the older metadata, the client adds
+   * the topic from this map.
    */
   readonly #repliedTopics = new Map<KnownTopic, LogIndex>();
 
@@ -87,15 +88,15 @@ export class ClusterView {
   }
 
   /**
-   * Returns the topic with this id, or undefined after the topic was deleted, even if a new topic has the same name.
+   * Returns the topic with this id. Returns undefined if the topic was deleted, even if a new topic has the same name.
    */
   findTopicById(topicId: TopicId): KnownTopic | undefined {
     return this.#known.topics.get(topicId);
   }
 
   /**
-   * Returns the leader of a partition, or undefined if the partition has no leader or if the address of the leader is
-   * unknown.
+   * Returns the leader of a partition. Returns undefined if the partition has no leader or if the address of the leader
+   * is unknown.
    */
   findLeader({ topicId, partition }: PartitionRef): PartitionLeader | undefined {
     const { leader, leaderEpoch } = this.#known.topics.get(topicId)?.partitions[partition] ?? {};

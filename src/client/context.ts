@@ -1,5 +1,5 @@
 /**
- * The objects that the producers, consumers and admin calls of one client share.
+ * The objects that are shared by the producers, consumers and admin calls of one client.
  */
 import type { EventLog } from '../ports/event-log.ts';
 import type { Clock } from '../ports/clock.ts';

@@ -1,6 +1,6 @@
 /**
- * Deadlines and retry delays of calls. A call waits only with the methods of its `Deadline`, so every wait ends at the
- * timeout of the call or when the signal of the call aborts.
+ * Deadlines and retry delays of calls. A call waits only with the methods of its `Deadline`, so every wait ends when
+ * the call times out or is aborted.
  */
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
@@ -11,8 +11,8 @@ const retryMsMax = 500;
 const retryGrowth = 1.25;
 
 /**
- * Returns the delay before the next attempt. The delay grows with each failure, but only to half a second, so that the
- * client soon notices the end of an outage.
+ * Returns the delay before the next attempt. The delay grows with each failure, but only up to half a second, so that
+ * the client soon notices the end of an outage.
  */
 export function retryDelayMs(failuresInARow: number): number {
   return Math.round(Math.min(retryMsMin * retryGrowth ** Math.max(0, failuresInARow - 1), retryMsMax));
@@ -33,14 +33,11 @@ export interface CallOptions {
 }
 
 const callTimeoutMsDefault = 30_000;
-/**
- * The client starts no further attempt if less than this time remains until the deadline, because the node could not
- * answer in time.
- */
+/** Minimum remaining time for a new attempt. With less time, the node could not answer before the deadline. */
 const attemptMsMin = 20;
 /**
- * Minimum remaining time for a new attempt after a node has rejected a call that changes data. If the timeout of the
- * call is shorter than 5 seconds, the minimum is a tenth of the timeout.
+ * Minimum remaining time to retry a rejected call that changes data. If the timeout of the call is shorter than 5
+ * seconds, the minimum is a tenth of the timeout.
  */
 const changeMsMin = 500;
 
@@ -52,7 +49,7 @@ export interface DeadlineOptions extends CallOptions {
 interface Condition<Value> {
   /** Returns undefined to continue waiting. If the result is an error, the wait ends with this error. */
   readonly check: () => Value | OdradekError | undefined;
-  /** Calls `onChange` after each change that can affect `check`. Returns a function that ends these calls. */
+  /** Calls `onChange` after each change that can affect `check`. Returns a function that removes the listener. */
   readonly listen: (onChange: () => void) => () => void;
   /** Returns the reason why the wait is not over. The timeout error contains this reason. */
   readonly explain?: () => OdradekError | undefined;
@@ -92,10 +89,9 @@ export class Deadline {
   }
 
   /**
-   * Returns the error of a call that has reached its timeout or was aborted, and undefined if the call can continue.
-   * `latest` is the error of the last attempt. If a node has rejected a change shortly before the deadline, the
-   * function returns the error at once. A new attempt could reach the deadline without an answer, and the outcome of
-   * the change would then be unknown.
+   * Returns an error if the call has timed out or was aborted, and undefined if the call can continue. `latest` is the
+   * error of the last attempt. If a node has rejected a change shortly before the deadline, the call ends without
+   * another attempt. A new attempt could time out and leave the outcome of the change unknown.
    */
   findExpiry(latest?: OdradekError, isChange = false): OdradekError | undefined {
     const isLateChange = isChange && latest?.mayHaveHappened === false && this.remainingMs < this.#changeMsMin;
@@ -119,7 +115,7 @@ export class Deadline {
   waitFor<Value>({ check, listen, explain }: Condition<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       const tryOnce = (): void => {
-        // The creation of an error is expensive, so the code creates the timeout error only after the deadline.
+        // Creating an error is expensive, so the code creates the timeout error only after the deadline.
         const found = check() ?? (this.#hasExpired ? this.findExpiry(explain?.()) : undefined);
         if (found === undefined) return;
         timer?.cancel();
@@ -153,7 +149,7 @@ export class Deadline {
     });
   }
 
-  /** Waits for `pauseMs`, or until the deadline if the time after the pause would be too short for another attempt. */
+  /** Waits for `pauseMs`. If that would leave too little time for another attempt, waits until the deadline instead. */
   sleep(pauseMs: number): Promise<void> {
     const waitMs = pauseMs + attemptMsMin > this.remainingMs ? this.remainingMs : pauseMs;
     return new Promise((resolve) => {

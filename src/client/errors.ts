@@ -65,7 +65,7 @@ export class OdradekError extends Error {
   readonly retriable: boolean;
   /**
    * Details such as the topic, the partition or the node. After a timeout, `facts.option` is the name of the option
-   * that sets this timeout.
+   * that sets the timeout.
    */
   readonly facts: Facts;
 
@@ -75,8 +75,8 @@ export class OdradekError extends Error {
     const { action: actionOfCode } =
       code in clientErrorCodes ? clientErrorCodes[code as ClientErrorName] : errorCodes[code as ErrorName];
     const action = own ?? actionOfCode;
-    // Every call that may have taken effect gets the action `resolve-outcome`, because the program must first find out
-    // the outcome. Calls that certainly had no effect never get this action.
+    // If the call may have taken effect, the program must first find out the outcome, so the action is
+    // `resolve-outcome`. Calls that certainly had no effect never get this action.
     if (mayHaveHappened) this.action = 'resolve-outcome';
     else this.action = action === 'resolve-outcome' ? 'retry-same' : action;
     this.mayHaveHappened = mayHaveHappened;
@@ -86,8 +86,8 @@ export class OdradekError extends Error {
 }
 
 /**
- * Returns a description of an argument that has the wrong type. Error messages contain this description. TypeScript
- * detects such arguments, but a program in JavaScript can pass them.
+ * Describes an argument that has the wrong type, for an error message. TypeScript detects such arguments, but a program
+ * in JavaScript can pass them.
  */
 export function describeValue(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value);
@@ -97,9 +97,9 @@ export function describeValue(value: unknown): string {
 }
 
 /**
- * Returns a hint if the address probably contains a wrong port, and otherwise an empty text. If a server accepts the
- * connection but requires TLS or does not use HTTP/2, the gRPC library reports only that the connection failed, or a
- * protocol error.
+ * Returns a hint if the address probably contains a wrong port, and otherwise an empty string. A server may accept the
+ * connection, but require TLS or not speak HTTP/2. In both cases, the gRPC library reports only a failed connection or
+ * a protocol error.
  */
 export function wrongPortHint(reason: string, tlsHint = 'or the node may require TLS'): string {
   return /^Failed to connect|Protocol error/.test(reason)
@@ -154,8 +154,8 @@ export function errorOfStatus(status: Status, { method, endpoint, isChange }: Fa
     const mayHaveHappened = isChange && errorCodes[code].action === 'resolve-outcome';
     return new OdradekError({
       code,
-      // All nodes know a new topic within a few milliseconds. The topic therefore probably does not exist, and a retry
-      // would fail as well.
+      // All nodes learn of a new topic within a few milliseconds. So an unknown topic probably does not exist, and a
+      // retry would fail as well.
       action: code === 'unknown-topic' ? 'fix-request' : undefined,
       message: withLibraryNames(status.message),
       mayHaveHappened,

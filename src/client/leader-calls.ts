@@ -31,8 +31,8 @@ interface LeaderCall<Request, Value> {
   readonly request: (partition: PartitionWithLeaderEpoch) => Request;
   readonly codecs: MethodCodecs<Request, readonly PartitionResult<Value>[]>;
   /**
-   * True if the call changes data. If the reply to such a call was lost, the client does not repeat the call, because
-   * the leader may have made the change.
+   * True if the call changes data. The client does not repeat such a call after a lost reply, because the leader may
+   * have made the change.
    */
   readonly isChange?: boolean;
 }

@@ -1,7 +1,7 @@
 /**
- * Keeps the cluster view of a client up to date with one watch of the metadata. If the node of the watch does not
- * respond, or if its metadata seems outdated, the client watches the metadata of another node, starting at the revision
- * that the client already has.
+ * Keeps the cluster view of a client up to date with one watch of the metadata. If the watched node does not respond,
+ * or if its metadata seems outdated, the client switches to another node. The new watch starts at the revision that the
+ * client already has.
  */
 import type { TopicId } from '../base/ids.ts';
 import { indexZero } from '../base/positions.ts';
@@ -30,10 +30,7 @@ interface MetadataWatcherContext extends ClusterCallsContext {
 }
 
 interface TopicLookup {
-  /**
-   * Id of the topic. If the client knows only a topic with the same name and another id, it requests the latest
-   * metadata.
-   */
+  /** Id of the topic. If the client knows the topic name but with a different id, it requests the latest metadata. */
   readonly topicId?: TopicId;
   /** If true, the cluster creates a missing topic. Only producers and transactions set this option. */
   readonly createMissing?: boolean;
@@ -45,7 +42,7 @@ const method = 'odradek.v1.MetadataService/WatchMetadata';
  * changed.
  */
 const firstReplyMsMax = 2_000;
-/** `refresh` replaces a watch only if the watch is older than this time. */
+/** Minimum age of a watch before `refresh` replaces it. */
 const refreshIntervalMsMin = 100;
 
 interface OpenWatch {
@@ -62,7 +59,7 @@ export class MetadataWatcher {
   readonly #reportedLeaderless = new Set<string>();
   #watch: OpenWatch | undefined;
   #retryTimer: Timer | undefined;
-  /** Number of failed watches since a node last responded. */
+  /** Number of watches that have failed since a node last responded. */
   #failures = 0;
   #isOutage = false;
   #latest: OdradekError | undefined;
@@ -76,7 +73,7 @@ export class MetadataWatcher {
     return this.#context.view;
   }
 
-  /** The latest error if no node of the cluster responds; undefined if a node responds. */
+  /** The latest error while no node of the cluster responds. Otherwise, the value is undefined. */
   get outage(): OdradekError | undefined {
     return this.#isOutage ? this.#latest : undefined;
   }
@@ -90,7 +87,7 @@ export class MetadataWatcher {
 
   /**
    * Calls `listener` when the metadata changes, when an outage begins or ends, and when the client is closed. Returns a
-   * function that ends these calls.
+   * function that removes the listener.
    */
   readonly onChange = (listener: () => void): (() => void) => {
     this.#listeners.add(listener);
@@ -188,8 +185,8 @@ export class MetadataWatcher {
   }
 
   /**
-   * Waits until `check` returns a result. If no node of the cluster answers, the timeout error contains the last
-   * connection error instead of the error that `explain` returns.
+   * Waits until `check` returns a result. If no node of the cluster answers, the timeout error reports the last
+   * connection failure instead of the result of `explain`.
    */
   #waitFor<Value>(
     time: Deadline,
@@ -247,8 +244,8 @@ export class MetadataWatcher {
    */
   #onFailed(endpoint: string, error: OdradekError): void {
     const { clock, eventLog, nodes, random } = this.#context;
-    // If the node had already replied to this watch, the end of the watch is not an outage: the node may be stopping,
-    // or the token of the client may have expired.
+    // If the node had already replied to this watch, the end of the watch is not an outage. The node may be stopping,
+    // or the client's token may have expired.
     const hasAnswered = this.#watch?.hasReplied === true;
     this.#closeWatch();
     this.#latest = error;

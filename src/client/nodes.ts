@@ -127,7 +127,7 @@ export class NodeChannels {
 
   /**
    * Closes the failed channel, so that the next call opens a new channel. The failed channel would wait longer and
-   * longer before each attempt to connect, even if the node is already running again.
+   * longer between its attempts to reconnect, even if the node is already running again.
    */
   #onFailed(channel: Channel, status: Status): void {
     // A status with details comes from an Odradek node, so the connection works.
@@ -166,8 +166,8 @@ export class NodeSelector {
   }
 
   /**
-   * Selects the next node after the node `failed` did not answer. Changes nothing if another caller has already
-   * selected another node.
+   * Selects the next node because the node at the address `failed` did not answer. Changes nothing if another caller
+   * has already selected another node.
    */
   switchFrom(failed: string): void {
     if (this.current === failed) this.#at = (this.#at + 1) % this.endpoints.length;

@@ -1,16 +1,16 @@
 /**
- * Logs the outages of calls and partitions. The log gets a warning after some seconds, then at most one warning per
- * minute, and a message at the end of the outage.
+ * Logs the outages of calls and partitions. The client logs a warning after a few seconds, and after that at most one
+ * warning per minute. It also logs the end of the outage.
  */
 import type { Facts } from '../base/assert.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { EventLog } from '../ports/event-log.ts';
 
-/** If calls fail for this time, the client logs a warning. Most leader elections take less time. */
+/** How long calls must keep failing before the client logs a warning. Most leader elections take less time. */
 export const outageReportMs = 5_000;
 /** Minimum time between two warnings, even if the outage is long or affects many partitions. */
 const warningIntervalMs = 60_000;
-/** If more than this time passes between two failures of a call, the failures belong to different outages. */
+/** Maximum time between two failures of a call in the same outage. After a longer gap, a new outage begins. */
 const failureGapMsMax = 15_000;
 const failingMax = 1_000;
 
@@ -25,8 +25,8 @@ export class OutageLog {
   readonly #texts: OutageTexts;
   readonly #failing = new Map<string, { sinceMs: number; latestMs: number }>();
   /**
-   * The outages that the client has logged as warnings. Each value contains the details for the log message at the end
-   * of the outage.
+   * The outages that the client has logged as warnings. Each value contains the details that the client logs when the
+   * outage ends.
    */
   readonly #warned = new Map<string, Facts>();
   #warnedAtMs = Number.NEGATIVE_INFINITY;
@@ -37,7 +37,7 @@ export class OutageLog {
     this.#texts = texts;
   }
 
-  /** Logs a warning if the calls with this name have failed for `outageReportMs`. */
+  /** Logs a warning if the calls with this name have been failing for `outageReportMs`. */
   onFailure(name: string, facts: Facts, why: string): void {
     const nowMs = this.#clock.monotonicMs();
     const known = this.#failing.get(name);

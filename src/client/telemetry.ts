@@ -75,7 +75,7 @@ function traceHeaders(telemetry: Telemetry, context: unknown): (record: RecordTo
   const carrier: Record<string, string> = {};
   telemetry.propagation.inject(context as never, carrier);
   const added = headerList(carrier);
-  // The fields of a consumed record are getters, which a spread would not copy.
+  // The fields of a consumed record are getters, so the spread syntax (`...`) would not copy them.
   return (record) => {
     const { key, value, headers = [], timestampMs } = record;
     return {

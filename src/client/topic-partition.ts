@@ -1,6 +1,6 @@
 /**
- * The types that identify a partition or a position in a partition, and the checks of offsets and timestamps that a
- * program passes to the client.
+ * Types that identify a partition or a position in it. This file also checks the offsets and timestamps that a program
+ * passes to the client.
  */
 import { parseOffset, type Offset } from '../base/positions.ts';
 import type { OffsetSpec, PartitionRef } from '../wire/api/log-values.ts';
@@ -21,8 +21,8 @@ export interface TopicPartition extends PartitionRef {
 }
 
 /**
- * Position at which a consumer starts to read. For the start of the log, the end of the log or a timestamp, the client
- * requests the offset from the leader.
+ * Position at which a consumer starts to read. Unless the position is already an offset, the client asks the leader for
+ * the offset.
  */
 export type ReadFrom = { readonly type: 'offset'; readonly offset: Offset } | OffsetSpec;
 

@@ -28,12 +28,12 @@ export function headerList(headers: NonNullable<RecordToSend['headers']>): reado
 export interface Serde<Read, Write = Read> {
   encode(value: Write): FieldToWrite;
   decode(borrowedBytes: Buffer | null): Read;
-  /** Optional: decodes the bytes from `start` to `end` of a larger buffer, which avoids a new array for each record. */
+  /** Optional: decodes the bytes from `start` to `end` of a larger buffer. This avoids a new array for each record. */
   decodeWithin?(borrowedBytes: Buffer, start: number, end: number): Read;
   /**
-   * Set this property if `decode` never throws an error, or throws an error only for null. The consumer then decodes a
-   * field when the program reads the field. Without this property, the consumer decodes the field before the program
-   * gets the record, and passes an error to `onUndecodable`.
+   * Set this property if `decode` never throws an error, or throws an error only for null. With this property, the
+   * consumer decodes a field only when the program reads it. Without this property, the consumer decodes the field
+   * before the program gets the record, and passes any error to `onUndecodable`.
    */
   readonly accepts?: 'anything' | 'anything-but-null';
 }
@@ -121,7 +121,7 @@ export function float64(): Serde<number> {
   });
 }
 
-/** Reads and writes JSON without a check. `Value` is the type that the program expects. */
+/** Reads and writes JSON without validating it. `Value` is the type that the program expects. */
 export function json<Value = unknown>(): Serde<Value>;
 /** Reads and writes JSON. The schema checks each value when the program writes or reads the value. */
 export function json<Input, Output>(schema: StandardSchema<Input, Output>): Serde<Output, Input>;
@@ -198,7 +198,7 @@ export interface TopicShape<Key, Value, WriteKey, WriteValue> {
 }
 
 /**
- * The type that a program can write to a field. For a field that the program reads as a Buffer, this type is
+ * The type that a program can write to a field. If the program reads the field as a Buffer, it can write any
  * Uint8Array.
  */
 type Writable<Field> = Field extends Buffer ? Uint8Array : Field;

@@ -1,9 +1,9 @@
 /**
- * Transactions of the client library. The client collects the records and offsets of a transaction in memory, and sends
- * them in one request after the function of the program has ended. An error in this function therefore leaves no
+ * Transactions of the client library. The client collects the records and offsets of a transaction in memory. After the
+ * program's function has ended, the client sends them in one request. An error in this function therefore leaves no
  * transaction open.
  *
- * If all records fit into one batch, and the transaction has no offsets, the client sends this batch like the batch of
+ * If all records fit into one batch, and the transaction has no offsets, the client sends this batch in the same way as
  * a producer.
  */
 import { uniqueIdFromBytes } from '../base/ids.ts';
@@ -29,7 +29,7 @@ import { checkPartition, readRecord, type ScratchRecord } from './producer/recor
 import { checkOffset, type PartitionName } from './topic-partition.ts';
 import { encoderOf, type RecordToSend, type TypedRecord, type TypedTopic } from './topic.ts';
 
-/** The parameter of the function that a program passes to `client.transaction`. */
+/** The object that `client.transaction` passes to the program's function. */
 export type Transaction = Pick<CollectedTransaction, 'send' | 'commit' | 'expectEnd'>;
 
 class CollectedTransaction {
@@ -62,10 +62,10 @@ class CollectedTransaction {
   }
 
   /**
-   * The transaction fails with the error `end-offset-conflict` if `offset` is not the end offset of the partition, for
-   * example after another program has written to the partition. The transaction must contain a record for this
-   * partition. If the cluster aborts a transaction and the client repeats it, the repeated transaction can fail with
-   * the same error, because the aborted records have increased the end offset.
+   * The transaction fails with the error `end-offset-conflict` if `offset` is not the end offset of the partition. For
+   * example, another program may have written to the partition. The transaction must contain a record for this
+   * partition. Aborted records also increase the end offset. So if the cluster aborts the transaction and the client
+   * retries it, the retry can fail with `end-offset-conflict`.
    */
   expectEnd({ topic, partition }: PartitionName, offset: number): void {
     this.#checkOpen();
@@ -209,8 +209,8 @@ export class TransactionSender implements ClientMember {
         return await this.#send({ batches: [], offsets: [] }, time);
       } catch (error) {
         const code = error instanceof OdradekError ? error.code : undefined;
-        // After `invalid-transaction-state`, no further attempt is necessary: the cluster has already begun this empty
-        // transaction, and has ended all earlier transactions before that.
+        // After `invalid-transaction-state`, no further attempt is necessary: the cluster has already ended all earlier
+        // transactions and begun this empty one.
         if (code === 'closed' || code === 'invalid-transaction-state') return;
         await delay(this.#client.clock, retryDelayMs(attempts));
       }

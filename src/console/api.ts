@@ -24,7 +24,7 @@ export function call<Response>(method: string, request: object = {}, signal?: Ab
   return callWith(method, request, { signal });
 }
 
-/** Like `call`, but tells the node the time limit of the page. Without a time limit, the node waits at most 9 s. */
+/** Like `call`, but sends the page's time limit to the node. Without a time limit, the node waits at most 9 s. */
 export function callDelayed<Response>(method: string, request: object, signal: AbortSignal): Promise<Response> {
   return callWith(method, request, { signal, headers: { 'connect-timeout-ms': `${responseMsMax}` } });
 }
@@ -128,12 +128,12 @@ export async function listAll<Page extends { readonly nextPageToken?: string }>(
   return pages;
 }
 
-/** Pages read the metadata of the called node, so that they also work without a quorum. */
+/** Pages read the metadata of the node that they call, so that they also work without a quorum. */
 export const local = { consistency: 'CONSISTENCY_LOCAL' } as const;
 
 /**
- * Returns the field `consistency` for requests that have this field. Requests for groups and transactions go to the
- * coordinators, and do not have this field.
+ * Returns the field `consistency` if the request supports it. Group and transaction requests do not support the field,
+ * because they go to the coordinators.
  */
 function localRead(method: string): object {
   return /^(?:Group|Transaction)Service/.test(method) ? {} : local;

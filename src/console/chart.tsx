@@ -11,7 +11,7 @@ export type Sample = readonly [timeSeconds: number, ...values: (number | null)[]
 
 const samplesMax = 300;
 
-/** Collects a sample each time that `source` changes. `source` is the last response of the node. */
+/** Collects a sample whenever `source` changes. `source` is the last response of the node. */
 export function useSamples<Source>(
   source: Source | undefined,
   toSample: (source: Source, before: Source | undefined, elapsedMs: number) => Sample[1][] | undefined,
@@ -34,7 +34,7 @@ interface ChartProps {
   /** Names of the series, at most two. All series have the same unit and scale. */
   readonly names: readonly string[];
   readonly format: (value: number) => string;
-  /** The scale ends at this value if all values are smaller. */
+  /** Minimum for the upper end of the scale. */
   readonly scaleEndMin: number;
   readonly samples: readonly Sample[];
 }
@@ -108,7 +108,8 @@ function optionsOf({ names, format, scaleEndMin }: PlotOptions, width: number): 
         label: name,
         stroke: colour(colours[at] ?? '--text'),
         width: 1.5,
-        // A value without neighbours has no line. uPlot shows the points only while the chart has few values.
+        // No line can be drawn for an isolated value, so it needs a point. uPlot shows the points only while the chart
+        // has few values.
         points: { size: 4, fill: colour(colours[at] ?? '--text') },
       })),
     ],

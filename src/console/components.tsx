@@ -15,7 +15,7 @@ export function ErrorMessage({ error }: { readonly error: Error | undefined }): 
   );
 }
 
-/** Shows the data, and above the data the error of the last attempt to load it. */
+/** Shows the data. If the last attempt to load it failed, the error appears above the data. */
 export function LoadedPart<Value>({
   of: { value, error },
   children,
@@ -65,11 +65,11 @@ interface ButtonProps {
   readonly children: ComponentChildren;
   readonly isDangerous?: boolean;
   readonly label?: string;
-  /** If set, the button is disabled. The tooltip and a click show this reason. */
+  /** If set, the button is disabled. The reason appears in the tooltip, and when the user clicks the button. */
   readonly disabledReason?: string | undefined;
 }
 
-/** A button for a change of the cluster. The button is disabled if the console is read-only. */
+/** A button that changes the cluster. The button is disabled if the console is read-only. */
 export function ActionButton({ isDangerous = false, disabledReason, ...props }: ButtonProps): JSX.Element {
   const { readOnlyReason, notify } = useConsole();
   const reason = readOnlyReason === undefined ? disabledReason : `The console is read-only: ${readOnlyReason}.`;
@@ -207,7 +207,10 @@ interface InputProps {
   readonly help?: string;
   readonly name?: string;
   readonly type?: 'text' | 'number' | 'datetime-local' | 'search';
-  /** Text of a field that the page controls. The page gets the new text when the user has left the field or pressed Enter. */
+  /**
+   * Text of the field, if the page controls it. The page gets the new text when the user has left the field or pressed
+   * Enter.
+   */
   readonly value?: string | number;
   /** Initial text of a field in a dialog. */
   readonly defaultValue?: string;
@@ -221,7 +224,7 @@ interface InputProps {
 }
 
 export function InputField({ label, help, value, onChange, ...input }: InputProps): JSX.Element {
-  // The field keeps the typed text here, because the page can be rendered again while the user types.
+  // This state keeps the text that the user has typed, because the page can be rendered again while the user types.
   const [typed, setTyped] = useState<string>();
   // The types of Preact have a different list of attributes for each type of input.
   const attributes: object = value === undefined ? input : { ...input, value: typed ?? value };

@@ -9,7 +9,9 @@ export interface CallError {
   readonly message?: string;
 }
 
-/** Removes the last part of a message if it recommends a method of the API, such as `; ListTopics lists all topics`. */
+/**
+ * Removes the last part of a message if that part recommends an API method, such as `; ListTopics lists all topics`.
+ */
 export function withoutMethodHint(message: string): string {
   return message.replace(/; (?:Get|List)[A-Z][^;]*$/, '');
 }
@@ -43,7 +45,7 @@ export class FrameReader {
   #byteCount = 0;
   #neededBytes = headerBytes;
 
-  /** Returns the frames that the chunk completes. */
+  /** Adds a chunk, and returns the frames that are now complete. */
   read(chunk: Uint8Array): Frame[] {
     this.#chunks.push(chunk);
     this.#byteCount += chunk.length;

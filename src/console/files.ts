@@ -11,7 +11,7 @@ export function shellCommands(text: string): string {
 }
 
 export async function copyText(text: string): Promise<void> {
-  // Browsers offer `navigator.clipboard` only to pages from HTTPS or from the same machine.
+  // Browsers offer `navigator.clipboard` only to pages that are served over HTTPS or from the same machine.
   const clipboard = navigator.clipboard as Clipboard | undefined;
   if (clipboard !== undefined) return clipboard.writeText(text);
   const field = document.createElement('textarea');

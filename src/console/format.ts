@@ -77,8 +77,8 @@ export function formatTimeZone(timeMs: number): string {
 }
 
 /**
- * Control characters, and characters that are invisible or change the direction of the text after them. A record could
- * use these characters to look like other text on the page.
+ * Control characters, invisible characters, and characters that change the text direction. They could make the text of
+ * a record look like a different text.
  */
 const hiddenCharacters =
   // oxlint-disable-next-line no-control-regex
@@ -93,8 +93,8 @@ const jsonTokens = /"(?:[^"\\]|\\.)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
 const indentedDepthMax = 20;
 
 /**
- * Returns JSON text with indentation, or undefined if the text is not a JSON object or array. The result contains all
- * numbers as they are written, because JSON.parse would round large numbers.
+ * Returns JSON text with indentation, or undefined if the text is not a JSON object or array. The function copies all
+ * numbers unchanged, because JSON.parse would round large numbers.
  */
 export function indentJson(text: string): string | undefined {
   if (!/^\s*[{[]/.test(text)) return undefined;
@@ -144,7 +144,7 @@ export function shellWord(text: string): string {
 
 /**
  * Replaces the program name `odradek` by `name`, such as `npx odradek`. `text` is a command, or a sentence that
- * contains commands. If `text` is a command, its arguments stay unchanged, even if an argument is `odradek`.
+ * contains commands. If `text` is a command, its arguments stay unchanged, even if one of them is `odradek`.
  */
 export function withCommandName(text: string, name: string): string {
   if (text.startsWith('odradek ')) return text.replace('odradek', () => name);

@@ -69,13 +69,13 @@ interface LoadOptions<Value> {
   /** The data is loaded again when the key changes. */
   readonly key: string;
   /**
-   * Interval between two requests. The interval is longer if the node answers slowly, or if the user is idle. Absent:
-   * the data is loaded once.
+   * Interval between two requests. The interval is longer if the node answers slowly, or if the user is idle. Without
+   * this option, the data is loaded once.
    */
   readonly everyMs?: number | ((value: Value) => number);
   /**
-   * True if the node delays its response until the data has changed. The pause after a response then does not depend on
-   * the duration of the request or on the activity of the user.
+   * True if the node delays its response until the data has changed. In that case, the pause after a response does not
+   * depend on the duration of the request or on the activity of the user.
    */
   readonly isDelayed?: boolean;
   /**
@@ -84,18 +84,18 @@ interface LoadOptions<Value> {
   readonly reloadOn?: string;
 }
 
-/** The pause after a response is at least `pauseFactor` times as long as the request took. */
+/** The minimum pause after a response is the duration of the request multiplied by `pauseFactor`. */
 const pauseFactor = 5;
 
-/** After an error, the data is loaded again after this time at the latest. */
+/** After an error, the data is loaded again within this time. */
 const retryMs = 5000;
 
-/** The user is idle after this time without an event of the mouse, the keyboard or the touch screen. */
+/** Time without mouse, keyboard or touch input after which the user counts as idle. */
 const idleAfterMs = 30_000;
 /** While the user is idle, the intervals are `idleFactor` times as long, but do not grow beyond `idleIntervalMsMax`. */
 const idleFactor = 4;
 const idleIntervalMsMax = 120_000;
-/** The first input of an idle user causes this event. */
+/** This event fires when an idle user becomes active again. */
 const userReturned = 'userreturned';
 let lastInputMs = 0;
 
@@ -119,8 +119,8 @@ function idlePauseMsOf(pauseMs: number): number {
 }
 
 /**
- * Calls `load`, and calls it again at an interval while the tab is visible. A hidden tab sends no requests. `load` gets
- * false for the parameter `isRepeated` if the user expects the newest data, for example after an action.
+ * Calls `load`, and calls it again at an interval while the tab is visible. A hidden tab sends no requests. If the user
+ * expects the newest data, for example after an action, `load` gets false for `isRepeated`.
  */
 export function useLoaded<Value>(
   load: (signal: AbortSignal, isRepeated: boolean) => Promise<Value>,
@@ -136,7 +136,7 @@ export function useLoaded<Value>(
     let isLoading = false;
     // True if the data must be loaded again after the running request, because an action may have changed the data.
     let mustRepeat = false;
-    // Time of the next request for a user that is not idle; undefined if no request waits for its time.
+    // Time at which the next request is due if the user is not idle. It is undefined if no request is scheduled.
     let dueAtMs: number | undefined;
     const schedule = (pauseMs: number): void => {
       clearTimeout(timer);

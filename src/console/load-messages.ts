@@ -14,7 +14,7 @@ import {
 } from './messages.ts';
 
 export interface LoadedMessages extends MergedMessages {
-  /** Texts about messages that the broker cannot read. */
+  /** Warnings about messages that the broker cannot read. */
   readonly warnings: readonly string[];
 }
 
@@ -51,7 +51,7 @@ export async function loadMessages(
 
 const completeMsMax = 60_000;
 
-/** Loads the message again if the page has only the start of its longest fields. */
+/** Loads the message again if its longest fields were truncated. */
 export async function loadComplete(topic: string, message: Message): Promise<Message> {
   const { partition, offset, completeBytes } = message;
   if (completeBytes === undefined) return message;

@@ -30,8 +30,8 @@ const pages = {
 } as const;
 
 /**
- * On the pages that show the state of the brokers, the request for the health stays open until the metadata changes.
- * Other pages send short requests, because a browser can send only a few HTTP/1.1 requests to a node at the same time.
+ * Pages that show the state of the brokers keep the health request open until the metadata changes. Other pages send
+ * short requests, because a browser can send only a few HTTP/1.1 requests to a node at the same time.
  */
 const healthOptions = {
   withBrokers: { everyMs: 250, isDelayed: true },
@@ -145,7 +145,10 @@ function skipToMain(event: Event): void {
   document.querySelector<HTMLElement>('main')?.focus();
 }
 
-/** The key `/` moves the focus to the filter or search of the page. Ctrl+K (Command+K on a Mac) opens the dialog "Go to". */
+/**
+ * Pressing `/` moves the focus to the filter or search of the page. Ctrl+K (Command+K on a Mac) opens the dialog "Go
+ * to".
+ */
 function listenForShortcuts(jump: () => void): () => void {
   const onKey = (event: KeyboardEvent): void => {
     const { target, key, ctrlKey, metaKey } = event;

@@ -16,7 +16,7 @@ export interface Message {
   /** Value of the message; undefined for a tombstone. */
   readonly value: Payload | undefined;
   readonly headers: readonly { readonly name: string; readonly value: Payload | undefined }[];
-  /** Size of the whole message, if this object contains only the start of its longest fields; otherwise undefined. */
+  /** Size of the whole message. It is set only if the longest fields were truncated in this object. */
   readonly completeBytes: number | undefined;
 }
 
@@ -69,7 +69,9 @@ export interface MessageView {
   /** Local time, such as `2026-01-31T12:00`. */
   readonly time: string;
   readonly count: number;
-  /** The broker returns only messages that contain this text. Undefined: the page shows all messages. */
+  /**
+   * The broker returns only messages that contain this text. If the value is undefined, the page shows all messages.
+   */
   readonly filter: string | undefined;
   readonly filterBy: FilterName;
 }
@@ -104,10 +106,11 @@ export function viewFrom(query: Readonly<Record<string, string>>): MessageView {
   };
 }
 
-/** Maximum number of messages that the page shows in a search, or while it adds new messages continuously. */
+/** Maximum number of messages that the page shows in a search or in the live view. */
 const keptMessagesMax = 500;
 /**
- * Maximum total size of the messages on a page. To keep this limit, the node sends only the start of large messages.
+ * Maximum total size of the messages on a page. To stay within this limit, the node sends only the start of large
+ * messages.
  */
 const pageBytesMax = 32_000_000;
 const messageBytesMax = 100_000;
@@ -191,9 +194,8 @@ interface MergeOptions {
 }
 
 /**
- * Sorts messages by time. If the page has not loaded all messages of a partition, the list ends at the last loaded
- * message of this partition. The page does not show the following messages of the other partitions, because the missing
- * messages belong between them.
+ * Sorts messages by time. If a partition is only partly loaded, the list ends at its last loaded message. The list also
+ * omits later messages of the other partitions, to avoid gaps.
  */
 export function mergePartitions(messages: readonly Message[], { countEach, isNewest }: MergeOptions): MergedMessages {
   const direction = isNewest ? -1 : 1;

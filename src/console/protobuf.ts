@@ -1,6 +1,6 @@
 /**
- * Decodes protobuf messages without their schema. The result has the format of `protoc --decode_raw`, which contains the
- * numbers of the fields, because only the schema contains their names.
+ * Decodes protobuf messages without their schema. The result has the format of `protoc --decode_raw`. It shows field
+ * numbers, because only the schema contains the field names.
  */
 
 interface Varint {
@@ -9,7 +9,7 @@ interface Varint {
   readonly end: number;
 }
 
-/** Encoded messages inside messages are decoded up to this depth. */
+/** Nested messages are decoded up to this depth. */
 const depthMax = 20;
 const fieldNumberMax = 2 ** 29 - 1;
 const varintBytesMax = 10;
@@ -48,8 +48,8 @@ function readField(bytes: Uint8Array, wireType: number, depth: number): Field | 
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const varint = wireType === 0 || wireType === 2 ? readVarint(bytes, 0) : undefined;
   if (wireType === 0 && varint !== undefined) return { text: `${varint.value}`, length: varint.end };
-  // Only the schema tells whether a field with a fixed length is an integer or a floating-point number. The text
-  // therefore contains both numbers.
+  // Only the schema tells whether a field with a fixed length is an integer or a floating-point number. So the text
+  // shows both interpretations.
   if (wireType === 1 && bytes.length >= 8)
     return { text: `${hex(view.getBigUint64(0, true), 16)}  # double ${view.getFloat64(0, true)}`, length: 8 };
   if (wireType === 5 && bytes.length >= 4)

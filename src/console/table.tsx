@@ -1,6 +1,6 @@
 /**
- * A table that can be sorted. A long table creates only the rows that are visible, so that a list of thousands of topics
- * or groups remains fast. If the window is too narrow for the columns, the cells of each row are below each other.
+ * A table that can be sorted. A long table creates only the visible rows, so it stays fast with thousands of topics or
+ * groups. If the window is too narrow for the columns, the cells of each row are stacked vertically.
  */
 import { Fragment, type ComponentChildren, type JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
@@ -14,7 +14,7 @@ export interface Column<Row> {
   /** Width in units of `rem`. Columns without a width share the remaining space. */
   readonly width?: number;
   readonly isNumber?: boolean;
-  /** True: the table omits this column if the window is too narrow for all columns. */
+  /** If true, the table omits this column when the window is too narrow for all columns. */
   readonly isOptional?: boolean;
 }
 
@@ -40,7 +40,7 @@ export function Table<Row>({ label, rows, keyOf, whenEmpty, detailsOf, ...option
   const hasRoomForAll = useMedia(`(min-width: ${widthOf(options.columns) + pageMarginsRem}rem)`);
   const hasRoomForRequired = useMedia(`(min-width: ${widthOf(required) + pageMarginsRem}rem)`);
   const isLong = rows.length > fullyRenderedMax && detailsOf === undefined;
-  // The rows of a long table must have the same height, so a narrow window scrolls a long table sideways.
+  // The rows of a long table must have the same height, so a long table scrolls sideways in a narrow window.
   const layout = isLong ? 'long' : hasRoomForRequired ? '' : 'cards';
   const columns = hasRoomForAll || layout === 'cards' ? options.columns : required;
   const widthMin = widthOf(columns);
@@ -91,7 +91,7 @@ export function Table<Row>({ label, rows, keyOf, whenEmpty, detailsOf, ...option
   );
 }
 
-/** Minimum width of a column without a width. */
+/** Minimum width of a column that does not set `width`. */
 const flexibleColumnRem = 8;
 const pageMarginsRem = 2;
 
@@ -120,7 +120,7 @@ function ColumnTitle<Row>({ column, sort }: { readonly column: Column<Row>; read
       </th>
     );
   const order = sort === title ? 'ascending' : sort === `-${title}` ? 'descending' : 'none';
-  // Users look for the largest numbers first, and for names in alphabetical order.
+  // Users usually want numbers in descending order, and names in alphabetical order.
   const [firstSort, secondSort] = isNumber === true ? [`-${title}`, title] : [title, `-${title}`];
   return (
     <th scope="col" class={classes} aria-sort={order}>

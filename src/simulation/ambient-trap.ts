@@ -2,10 +2,9 @@
  * A trap that throws an error when simulated code uses the real clock, timers or random numbers. Simulated code must
  * use the interfaces in `src/ports` instead.
  *
- * The linter checks only the source files of Odradek. This trap also finds uses of the real clock, timers and random
- * numbers in dependencies and in the code of users. The simulation enables the trap only while simulated code runs, so
- * a test runner in the same process keeps its timers. `queueMicrotask` and `process.nextTick` are allowed, because
- * their order is deterministic.
+ * The linter checks only the source files of Odradek. This trap also covers dependencies and user code. The simulation
+ * enables the trap only while simulated code runs, so a test runner in the same process keeps its timers.
+ * `queueMicrotask` and `process.nextTick` are allowed, because their order is deterministic.
  */
 // tidy: ambient: this file replaces the global functions
 import { assert } from '../base/assert.ts';
@@ -15,7 +14,7 @@ export interface AmbientTrap {
   remove(): void;
 }
 
-/** The global functions with different results in each run, and the objects that contain them. */
+/** The global functions whose results differ from run to run, and the objects that contain them. */
 const trapped: readonly (readonly [owner: object, ownerName: string, functionName: string])[] = [
   [globalThis, '', 'setTimeout'],
   [globalThis, '', 'setInterval'],

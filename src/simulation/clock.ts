@@ -1,7 +1,7 @@
 /**
- * The clocks and timers of simulated processes. Each monotonic clock starts at a random time. The simulation therefore
- * detects a program that compares the monotonic times of two processes. The wall clocks have offsets, run too fast or
- * too slow, and jump.
+ * The clocks and timers of simulated processes. Each monotonic clock starts at a random time. This exposes code that
+ * compares the monotonic times of two processes. A wall clock can show the wrong time, run too fast or too slow, and
+ * jump.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
@@ -67,7 +67,7 @@ export class SimulatedClock implements Clock {
     assert(delayMs >= 0 && delayMs < Infinity, 'a timer must have a finite delay', () => ({ delayMs }));
     const incarnation = this.#incarnation;
     if (!incarnation.mayAct('set a timer')) return noTimer;
-    // The process can cancel the timer before this action runs, and the action must then not run.
+    // The process can cancel the timer before this action runs. In that case, the action must not run.
     let isCancelled = false;
     const scheduled = incarnation.world.scheduler.after(delayMs, () =>
       incarnation.enter(() => {

@@ -1,5 +1,5 @@
 /**
- * Injects the faults that the seed has chosen into the processes, disks, stores and network of a simulation.
+ * Injects faults into the processes, disks, stores and network of a simulation. The seed chooses the faults.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { faultCounter, type FaultKind, type FaultPlan, type FaultScope } from './fault-plan.ts';
@@ -9,9 +9,9 @@ import type { Simulation } from './simulation.ts';
 import { reliableDisk, reliableStore, type DiskSettings, type StoreSettings } from './storage/faults.ts';
 
 /**
- * Faults, machines and workload steps that a run of a failing seed omits. With these options, a developer finds the
- * smallest run that still fails. Each fault and each process has separate random numbers, so the rest of the run
- * changes as little as possible.
+ * Lists the faults, machines and workload steps that a repeated run of a failing seed omits. With these options, a
+ * developer can find the smallest run that still fails. Each fault and each process has its own random numbers, so the
+ * rest of the run changes as little as possible.
  */
 export interface SeedReduction {
   /** Names of the omitted faults. `SeedReport.faults` of the failed run lists all names. */
@@ -19,11 +19,11 @@ export interface SeedReduction {
   /** Names of the machines that do not exist in this run. */
   readonly machines: ReadonlySet<string>;
   /**
-   * Numbers of the omitted workload steps. Only steps in the safety phase, which is the part of the run with new
-   * faults, have a number. The first step has the number 1.
+   * Numbers of the omitted workload steps. Only the steps of the safety phase are numbered, starting at 1. The safety
+   * phase is the part of the run in which faults are injected.
    */
   readonly steps: ReadonlySet<number>;
-  /** Maximum duration of the safety phase, which is the part of the run with new faults, in virtual time. */
+  /** Maximum duration of the safety phase, in virtual time. */
   readonly safetyMsMax: number;
 }
 
@@ -34,9 +34,9 @@ export const noReduction: SeedReduction = {
   safetyMsMax: Infinity,
 };
 
-// A network partition has one of these shapes. With the shape `bridge`, one machine can reach two groups of machines
-// that cannot reach each other, which makes leader elections difficult. With the one-way shapes, messages are lost only
-// in one direction, as after some failures of switches and firewalls.
+// A network partition has one of these shapes. With the shape `bridge`, two groups of machines cannot reach each other,
+// but one machine can reach both groups. This makes leader elections difficult. With the one-way shapes, messages are
+// lost only in one direction, as after some failures of switches and firewalls.
 
 export const partitionShapes = ['isolate-one', 'halves', 'bridge', 'one-way', 'one-way-isolate'] as const;
 export type PartitionShape = (typeof partitionShapes)[number];
@@ -94,8 +94,8 @@ function bothWays(oneSide: readonly string[], otherSide: readonly string[]): rea
   return [...oneWay(oneSide, otherSide), ...oneWay(otherSide, oneSide)];
 }
 
-// Errors and full disks can happen on every machine in `machines`. Durable data is damaged only on the machines that
-// the fault plan has selected, so that a correct system can recover.
+// Every machine in `machines` can have disk errors or a full disk. Durable data is damaged only on the machines that
+// the fault plan has selected. With this limit, a correct system can recover.
 
 export type StorageFaultKind = 'disk stuck' | 'disk full' | 'disk error' | 'sync failure' | 'bit rot';
 
@@ -201,8 +201,8 @@ export class StorageFaults {
   }
 }
 
-// Executes a fault plan. `freezeExcept` ends the safety phase: it ends all faults of some machines (the core), and
-// leaves all other machines in their current state.
+// Executes a fault plan. `freezeExcept` ends the safety phase: it heals all faults on one group of machines (the core),
+// and leaves all other machines in their current state.
 
 export interface FaultInjectorOptions {
   readonly simulation: Simulation;
@@ -212,10 +212,7 @@ export interface FaultInjectorOptions {
   readonly cuts: SeedReduction;
 }
 
-/**
- * Half of the crashes happen between two operations of the same turn, after a random number of operations up to this
- * maximum.
- */
+/** Half of the crashes happen in the middle of a turn, after a random number of operations between 1 and this limit. */
 const operationsUntilCrashMax = 30;
 const coreDownMs = 20;
 const wallJumpMsMax = 10 * 365 * 86_400_000;
@@ -288,8 +285,8 @@ export class FaultInjector {
   }
 
   /**
-   * Causes faults of one kind at random intervals. Each fault has separate random numbers, so a run that omits one
-   * fault still has all other faults.
+   * Causes faults of one kind at random intervals. Each fault has its own random numbers, so a run that omits one fault
+   * still has all other faults.
    */
   #repeat(kind: FaultKind, meanMs: number, number: number): void {
     const name = `${kind} ${number}`;
@@ -394,8 +391,8 @@ export class FaultInjector {
   }
 
   /**
-   * Cuts the power of a random machine, or sometimes of all machines. The power failure of a single machine can happen
-   * immediately, or later between two operations of its process.
+   * Cuts the power of a random machine, or sometimes of all machines. A single machine loses power either immediately
+   * or between two later operations of its process.
    */
   #powerCut(random: SimulatedRandom): boolean {
     const dying = random.chance(0.5) ? this.#pickRunning(random) : undefined;

@@ -1,7 +1,7 @@
 /**
  * Chooses the kinds of faults for a seed, and how often each kind of fault happens. Each seed uses only about half of
- * all kinds (swarm testing), because some faults would otherwise never have an effect: no stream exists long enough to
- * stall if connections are reset all the time.
+ * all kinds (swarm testing). Otherwise, some faults would never have an effect. For example, if connections are reset
+ * all the time, no stream exists long enough to stall.
  */
 import { assert } from '../base/assert.ts';
 import { networkBehaviorDefault, type NetworkBehavior } from './network/network.ts';
@@ -41,7 +41,7 @@ export interface FaultScope {
   readonly storageMachines: readonly string[];
   /**
    * Maximum number of machines whose durable data the simulation damages. The tested system must be able to recover
-   * from the damage of this number of machines.
+   * when this many machines are damaged.
    */
   readonly damagedMachinesMax: number;
   /** Faults that the scenario does not allow. */
@@ -71,7 +71,7 @@ export interface FaultPlan {
 export interface PlanLimits {
   readonly safetyMsMin: number;
   readonly safetyMsMax: number;
-  /** Kinds of faults in each seed. If undefined, each seed chooses its kinds of faults randomly. */
+  /** Kinds of faults that every seed uses. If the field is undefined, each seed chooses the kinds randomly. */
   readonly kinds?: readonly FaultKind[];
 }
 

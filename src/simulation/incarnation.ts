@@ -1,7 +1,7 @@
 /**
  * One run of a simulated process, from its start to a crash, power failure or exit. If the process ends in the middle
- * of a turn, its remaining operations of this turn have no effect; an operation in a later turn is a bug and fails the
- * simulation.
+ * of a turn, its remaining operations in that turn have no effect. If the ended process performs an operation in a
+ * later turn, this is a bug, and the simulation fails.
  */
 import { assert, FaultError } from '../base/assert.ts';
 import type { SimulatedWorld } from './world.ts';
@@ -42,8 +42,8 @@ export class Incarnation {
   }
 
   /**
-   * Runs `action` as code of this process: immediately, after the pause of the process, or never if the process has
-   * ended.
+   * Runs `action` as code of this process. If the process is paused, the action waits until it resumes. If the process
+   * has ended, the action never runs.
    */
   enter(action: () => void): void {
     if (this.#state === 'dead') return;
@@ -67,8 +67,8 @@ export class Incarnation {
   }
 
   /**
-   * Returns true if the process may perform an operation now. If the result is false, the caller must perform no
-   * operation and settle no promise.
+   * Returns true if the process may perform an operation now. If the result is false, the caller must not perform the
+   * operation or settle any promise.
    */
   mayAct(operation: string): boolean {
     if (this.#plannedCrash !== undefined) this.#countDownToCrash(this.#plannedCrash);
@@ -82,8 +82,8 @@ export class Incarnation {
   }
 
   /**
-   * Calls `crash` just before the nth operation from now on, so that a process can crash between two operations of the
-   * same turn. `crash` must end the process.
+   * Calls `crash` just before the nth operation from now. In this way, a process can crash between two operations of
+   * the same turn. `crash` must end the process.
    */
   crashAt(nthOperation: number, crash: () => void): void {
     assert(nthOperation >= 1, 'the number of the operation must be at least 1', { nthOperation });
@@ -122,7 +122,7 @@ export class Incarnation {
     this.#become('paused');
   }
 
-  /** Continues the process after a pause. Each event that has waited runs in a separate turn. */
+  /** Continues the process after a pause. Each event that arrived during the pause runs in a separate turn. */
   resume(): void {
     assert(this.#state === 'paused', 'only a paused process can be resumed', { state: this.#state });
     this.#become('running');

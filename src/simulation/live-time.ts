@@ -9,8 +9,7 @@ import type { SimulationProblem, SimulatedWorld } from './world.ts';
 import { runTurns } from './turn-loop.ts';
 
 /**
- * If an action is late by more than this time, the thread was blocked, and virtual time does not advance by the
- * duration of the block.
+ * If an action is late by more than this time, the thread was blocked. The blocked time does not count as virtual time.
  */
 const behindMsMax = 20;
 
@@ -63,8 +62,8 @@ export class LiveTime {
   }
 
   /**
-   * Runs the simulation as fast as possible until `condition` returns true. The promise resolves to false if
-   * `condition` still returns false after `withinMs` of virtual time, or if the simulation has stopped.
+   * Runs the simulation as fast as possible until `condition` returns true. The promise resolves to false if `withinMs`
+   * of virtual time passes first, or if the simulation has stopped.
    */
   fastForwardUntil(condition: () => boolean, withinMs: number): Promise<boolean> {
     assert(this.#fastForward === undefined, 'only one fast forward may run at a time');

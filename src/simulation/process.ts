@@ -1,6 +1,6 @@
 /**
- * A simulated machine with one process, whose program gets new objects for the clock, the network and the disk at every
- * start. The disk, the stores and the wall clock of the machine survive when the process ends.
+ * A simulated machine with one process. At every start, the program gets new objects for the clock, the network and the
+ * disk. The disk, the stores and the wall clock of the machine survive when the process ends.
  */
 import { assert, type FaultError } from '../base/assert.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -93,7 +93,7 @@ export class SimulatedProcess {
     return this.#starts;
   }
 
-  /** The way in which the process ended the last time. The value is undefined if the process has never ended. */
+  /** How the last run of the process ended. The value is undefined if the process has never ended. */
   get lastEnding(): Ending | undefined {
     return this.#lastEnding;
   }
@@ -120,7 +120,7 @@ export class SimulatedProcess {
     this.#end('crash', 'crash');
   }
 
-  /** Ends the process just before its nth operation from now on. */
+  /** Ends the process just before its nth operation, counted from now. */
   dieAtOperation(nthOperation: number, ending: 'crash' | 'power-cut'): void {
     const incarnation = this.#mustRun();
     this.#world.trace.record(this.name, `${ending} at operation ${nthOperation}`);
@@ -162,14 +162,15 @@ export class SimulatedProcess {
   }
 
   /**
-   * Runs `action` as code of the process: immediately, after a pause of the process, or never if the process has ended.
+   * Runs `action` as code of the process. If the process is paused, the action waits until it resumes. If the process
+   * has ended, the action never runs.
    */
   run(action: () => void): void {
     this.#incarnation?.enter(action);
   }
 
   #exit(incarnation: Incarnation, fault: FaultError): void {
-    // The process may report the same fault again while it ends, and this method ignores the second report.
+    // The process may report the same fault again while it is ending. This method ignores the second report.
     if (this.#incarnation !== incarnation) return;
     this.#world.reached.count('process exited on a fault');
     this.#end('exit', `exit: ${fault.message}`);

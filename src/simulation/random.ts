@@ -1,6 +1,6 @@
 /**
- * Random numbers from a seed. The numbers of `fork(label)` depend only on the seed and the labels. If the network needs
- * an additional random number, the faults of the disks therefore stay the same. The code uses only +, *, / and integer
+ * Random numbers from a seed. The numbers of `fork(label)` depend only on the seed and the labels. So, for example, the
+ * disk faults stay the same when the network draws an additional random number. The code uses only +, *, / and integer
  * operations, because functions such as `Math.log` can differ between machines and versions of V8.
  */
 import { assert } from '../base/assert.ts';
@@ -96,8 +96,8 @@ export class SimulatedRandom implements Random {
   }
 
   /**
-   * Returns a number from an exponential distribution: most numbers are small, and a few are many times the mean. The
-   * method approximates the binary logarithm linearly between powers of two, because `Math.log` is not deterministic.
+   * Returns a number from an exponential distribution: most numbers are small, and a few are many times the mean.
+   * `Math.log` is not deterministic, so the method approximates log2 by linear interpolation between powers of two.
    */
   exponential(mean: number): number {
     const drawn = this.word() + 1;
@@ -106,7 +106,10 @@ export class SimulatedRandom implements Random {
     return mean * (32 - power - between) * exponentialMeanCorrection;
   }
 
-  /** Returns a number with a random order of magnitude: numbers from 1 to 2 are as likely as numbers from 64 to 128. */
+  /**
+   * Returns a number with a random order of magnitude: a result between 1 and 2 is as likely as a result between 64 and
+   * 128.
+   */
   acrossMagnitudes(min: number, max: number): number {
     assert(min > 0 && max >= min, 'a range for acrossMagnitudes must be positive and not empty', { min, max });
     const doublings = 31 - Math.clz32(Math.min(max / min, 2 ** 31));
@@ -116,8 +119,8 @@ export class SimulatedRandom implements Random {
 }
 
 /**
- * In the linear approximation, the mean of -log2 of a uniform random number is 1.5. With an exact logarithm, the mean
- * would be 1.4427.
+ * In the linear approximation, the mean of -log2(x) is 1.5 for a uniform random number x. With an exact logarithm, the
+ * mean would be 1.4427.
  */
 const exponentialMeanCorrection = 1 / 1.5;
 

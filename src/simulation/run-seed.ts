@@ -1,7 +1,7 @@
 /**
- * Runs one seed of a scenario: in the safety phase, all faults of the plan can happen, and the checks must not fail. In
- * the liveness phase, only the faults of some machines (the core) end, and the core must converge within a time limit;
- * this finds bugs that would disappear if the faults of all machines ended.
+ * Runs one seed of a scenario. In the safety phase, all faults of the plan can happen, and the checks must not fail. In
+ * the liveness phase, the faults end on only one group of machines (the core). The core must converge within a time
+ * limit. This finds bugs that would stay hidden if all machines were healed.
  */
 import { describePlan, drawFaultPlan } from './fault-plan.ts';
 import { FaultInjector, noReduction, type SeedReduction } from './fault-injector.ts';
@@ -12,7 +12,7 @@ import { Simulation } from './simulation.ts';
 export interface SeedReport {
   readonly scenario: string;
   readonly seed: number;
-  /** Hash of the complete trace. Two equal runs have equal hashes. */
+  /** Hash of the complete trace. Identical runs have the same hash. */
   readonly hash: string;
   readonly events: number;
   readonly virtualMs: number;
@@ -41,8 +41,8 @@ interface SeedProgress {
 
 const turnsBetweenDeepChecks = 2_000;
 /**
- * Number of turns between two slow checks in a run that omits faults or steps. These checks are more frequent than in
- * other runs, so that the report contains a more exact time of the failure.
+ * Number of turns between two slow checks in a run that omits faults or steps. The checks run more often than usual, so
+ * that the report shows the time of the failure more precisely.
  */
 const turnsBetweenDeepChecksWithCuts = 50;
 
@@ -122,7 +122,7 @@ async function runPhases(
     });
 }
 
-/** Returns a function that performs the checks of the scenario. This function returns true if a check has failed. */
+/** Returns a function that performs the checks of the scenario. Its result is true if a check has failed. */
 function checker(simulation: Simulation, run: ScenarioRun, turnsBetween: number): () => boolean {
   const { world } = simulation;
   let turns = 0;

@@ -1,6 +1,6 @@
 /**
- * A scenario defines a cluster, a workload, checks, and the condition for convergence; `run-seed.ts` adds the faults.
- * Each seed can have a different cluster, for example another number of nodes.
+ * A scenario defines a cluster, a workload, checks, and the condition for convergence. `run-seed.ts` adds the faults.
+ * Each seed can have a different cluster, for example with a different number of nodes.
  */
 import type { Facts } from '../base/assert.ts';
 import type { FaultScope, PlanLimits } from './fault-plan.ts';
@@ -41,7 +41,7 @@ export interface ScenarioRun {
    * without the other machines, and must not contain a machine with damaged data.
    */
   chooseCore(random: SimulatedRandom, damaged: ReadonlySet<string>): readonly string[];
-  /** The simulation calls this function at the start of the liveness phase, when all faults of the core have ended. */
+  /** The simulation calls this function at the start of the liveness phase, when all faults in the core have ended. */
   onCoreHealed(core: readonly string[]): void;
   /** Returns true if the core works again: for example, its machines answer all requests and have the same data. */
   hasConverged(): boolean;

@@ -1,5 +1,5 @@
 /**
- * Virtual time: a heap of scheduled actions, whose order depends on the seed if their times are equal. Times are
+ * Virtual time: a heap of scheduled actions. If two actions have the same time, the seed decides their order. Times are
  * multiples of 1/1024 ms, so sums are exact and no timer fires too early because of rounding.
  */
 import { assert } from '../base/assert.ts';
@@ -78,8 +78,8 @@ export class SimulatedScheduler {
   }
 
   /**
-   * Runs `action` at the current virtual time: after all actions that earlier calls of `soon` have added, and before
-   * all actions that calls of `after` have added for the same time.
+   * Runs `action` at the current virtual time. Actions from earlier calls of `soon` run first. Actions that `after` has
+   * scheduled for the same time run later.
    */
   soon(action: () => void): ScheduledAction {
     return this.#push(this.#nowMs, -1, action);

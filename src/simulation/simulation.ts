@@ -1,6 +1,6 @@
 /**
  * A world of simulated machines in one thread, on virtual time. Each turn runs one action and all its promise
- * callbacks, and real events cannot interrupt it, so a seed always has the same result.
+ * callbacks. Real events cannot interrupt a turn, so a seed always has the same result.
  */
 import { assert } from '../base/assert.ts';
 import type { StreamLimits } from '../ports/stream.ts';
@@ -53,7 +53,10 @@ export class Simulation {
     return process;
   }
 
-  /** Runs the simulation until one of the limits. If the caller calls this method again, the simulation continues. */
+  /**
+   * Runs the simulation until it reaches one of the limits. If the caller calls this method again, the simulation
+   * continues.
+   */
   async run({ untilMs, until }: RunLimits): Promise<RunEnd> {
     assert(!this.#isRunning, 'a simulation must not start while it is already running');
     this.#isRunning = true;

@@ -5,8 +5,9 @@
 import { assert } from '../base/assert.ts';
 
 /**
- * Prefix of the counters for the values of random choices. All other coverage counters count how often the simulation
- * has reached an interesting situation. If a required counter is 0 after many seeds, the test campaign fails.
+ * Prefix of the counters that record the results of random choices. All other coverage counters show how often the
+ * simulation has reached an interesting situation. If a required counter is 0 after many seeds, the test campaign
+ * fails.
  */
 const drawnPrefix = 'drawn: ';
 
@@ -104,7 +105,7 @@ export class SimulationTrace {
     this.#observe?.(lineOf(entry));
   }
 
-  /** Adds the number to the hash of the trace, without a new line in the trace. */
+  /** Adds the number to the hash of the trace, but does not add a line. */
   foldNumber(value: number): void {
     this.#low = Math.imul(this.#low ^ (value | 0), 0x01000193) ^ (this.#high >>> 15);
     this.#high = Math.imul(this.#high ^ ((value / 2 ** 32) | 0), 0x5bd1e995) ^ (this.#low >>> 13);

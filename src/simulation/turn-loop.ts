@@ -5,8 +5,8 @@
 // tidy: ambient: only the real process reports unhandled rejections
 
 /**
- * Passes unhandled promise rejections to `onRejection`. Until the caller calls the returned function, the listeners of
- * other code, such as a test runner, get no rejections.
+ * Passes unhandled promise rejections to `onRejection`. Other listeners, such as those of a test runner, get no
+ * rejections until the returned function is called.
  */
 export function catchRejections(onRejection: (reason: unknown) => void): () => void {
   const others = process.listeners('unhandledRejection');
@@ -18,12 +18,12 @@ export function catchRejections(onRejection: (reason: unknown) => void): () => v
   };
 }
 
-// Runs turns. All promise callbacks of a turn run before the next turn.
-// Node.js runs all pending promise callbacks between two `setImmediate` callbacks, so each turn runs in a separate
-// callback. The code schedules many of these callbacks together (a batch), because Node.js then handles no real events
-// between them, and the turns run much faster. The last callback of a batch runs no turn, but schedules the next batch.
+// Runs turns. All promise callbacks of a turn run before the next turn. Node.js runs all pending promise callbacks
+// between two `setImmediate` callbacks, so each turn runs in a separate callback. The code schedules many of these
+// callbacks together (a batch). Node.js handles no real events within a batch, so the turns run much faster. The last
+// callback of a batch only schedules the next batch.
 
-/** Node.js handles real events only between two batches, which is about once per millisecond. */
+/** Node.js handles real events only between two batches. That happens about once per millisecond. */
 const turnsPerBatch = 256;
 // tidy: ambient: each turn of the simulation runs in a real `setImmediate` callback
 const laterInThisLoop = setImmediate;

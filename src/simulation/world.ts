@@ -1,6 +1,6 @@
 /**
- * The objects that all parts of a simulation use together: virtual time, random numbers, the trace, the coverage
- * counters, and the first problem that the simulation has found.
+ * The objects that all parts of a simulation share: virtual time, random numbers, the trace, the coverage counters, and
+ * the first problem that the simulation has found.
  */
 import type { Facts } from '../base/assert.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -62,8 +62,8 @@ export class SimulatedWorld {
   }
 
   /**
-   * The first problem that the simulation has found. The simulation stops after this problem, and ignores later
-   * problems, because they are usually consequences of the first problem.
+   * The first problem that the simulation has found. The simulation stops after this problem. It ignores later
+   * problems, because they are usually consequences of the first one.
    */
   get problem(): SimulationProblem | undefined {
     return this.#problem;

@@ -77,7 +77,7 @@ interface Backup {
   readonly configs: Readonly<Record<string, string>>;
   readonly acls: readonly Acl[];
   readonly quotas: readonly Quota[];
-  /** Users with their password hashes; undefined if an old release created the backup. */
+  /** Users with their password hashes. The field is undefined if an old release created the backup. */
   readonly users?: readonly UserBackup[];
   readonly topics: readonly TopicBackup[];
   readonly groups: readonly GroupPosition[];
@@ -181,8 +181,8 @@ async function withBackup(
       outageLog(context.terminal),
     );
   } catch (error) {
-    // The files of the backup cause two kinds of errors: a SyntaxError for damaged JSON, and errors with the property
-    // `code` for problems of the disk and for damaged compressed files.
+    // Backup files can cause two kinds of errors. Damaged JSON causes a SyntaxError. A disk problem or a damaged
+    // compressed file causes an error with the property `code`.
     const isOfFile = error instanceof SyntaxError || (error instanceof Error && 'code' in error);
     if (!isOfFile || error instanceof OdradekError) throw error;
     throw new CliError({ exit: 'failed', message: `cannot use the folder ${folder}: ${error.message}` }, error);
@@ -248,7 +248,7 @@ class TopicReader {
 
   #lineOf(record: ConsumedRecord): string {
     const { partition, offset: at } = record;
-    // The backup omits records that producers wrote after the command had read the end offset of the partition.
+    // The backup ends at the end offset that the command read earlier, and omits newer records.
     if (at >= (this.#source.partitions[partition]?.end ?? 0)) return '';
     this.records[partition] = (this.records[partition] ?? 0) + 1;
     for (const position of this.#positions[partition] ?? []) if (at < position.offset) position.copiedBefore += 1;
@@ -291,9 +291,7 @@ export async function restoreBackup(context: CommandContext, folder: string, opt
   });
 }
 
-/**
- * Throws an error if the cluster has topics or users. The restoration would replace the passwords of existing users.
- */
+/** Throws an error if the cluster has topics or users. A restore would replace the passwords of existing users. */
 async function checkEmpty(admin: Admin): Promise<void> {
   const [topics, users] = [await fetchUserTopics(admin), await allOf(admin.security.users())];
   if (topics.length === 0 && users.length === 0) return;
@@ -305,8 +303,8 @@ async function checkEmpty(admin: Admin): Promise<void> {
 }
 
 /**
- * Restores the passwords last: users can log in only after all records, ACLs and limits are restored, and a failed
- * restoration leaves no users.
+ * The function restores the passwords last, so users cannot log in until all records, ACLs and limits are restored. If
+ * an earlier step fails, no users are created.
  */
 async function restoreAccess(admin: Admin, { acls, quotas, users = [] }: Backup): Promise<void> {
   await updateAllAcls(admin.security, 'add', acls);
@@ -333,8 +331,8 @@ interface RestoreTarget {
 }
 
 /**
- * Size of the decompressed data that the command passes to the producer at a time. The default of Node.js is 16 KiB,
- * which contains only a few records.
+ * Size of the decompressed data that the command passes to the producer at a time. The Node.js default of 16 KiB holds
+ * only a few records.
  */
 const decompressedChunkBytes = 1024 * 1024;
 
@@ -355,8 +353,8 @@ function recordOf(line: string | Buffer, topic: string): RecordToSend {
 }
 
 /**
- * Throws an error if a restored partition does not contain the same number of records as the backup. The committed
- * offsets of the groups would then be wrong.
+ * Throws an error if a restored partition does not contain the same number of records as the backup. With a different
+ * number, the committed offsets of the groups would be wrong.
  */
 async function checkEnds(admin: Admin, topic: string, records: readonly number[]): Promise<void> {
   for (const { partition, end } of await admin.offsets.get(topic))

@@ -11,8 +11,8 @@ import { printPlan, unmovableText } from './move-plan.ts';
 type BrokerStatus = Omit<BrokerImage, 'state'> & { readonly state: BrokerImage['state'] | 'no-response' };
 
 /**
- * If the broker does not respond, returns it with the state `no-response`. Otherwise, returns it unchanged. While the
- * quorum has no leader, the metadata can still contain the state `active` for a stopped broker.
+ * Returns the status of the broker. The state is `no-response` if the broker does not respond. While the quorum has no
+ * leader, the metadata can still contain the state `active` for a stopped broker.
  */
 function statusOfBroker(broker: BrokerImage, silentNodes: ReadonlySet<number>): BrokerStatus {
   return silentNodes.has(broker.brokerId) ? { ...broker, state: 'no-response' } : broker;

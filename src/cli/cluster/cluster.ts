@@ -65,8 +65,8 @@ export async function clusterHealth(context: CommandContext, options?: WatchOpti
 }
 
 /**
- * Returns the nodes that do not respond. If the user has no permission to read the health of the cluster, the function
- * returns an empty set instead of an error, so that commands such as `quorum status` still work.
+ * Returns the nodes that do not respond. The set is empty if the user has no permission to read the health of the
+ * cluster. Commands such as `quorum status` must also work without this permission.
  */
 export async function fetchSilentNodes({ cluster }: Admin): Promise<ReadonlySet<number>> {
   try {

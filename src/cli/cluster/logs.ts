@@ -1,6 +1,6 @@
 /**
- * `odradek broker log-dirs` and `odradek broker log-level`. The called node forwards these requests to the selected
- * broker.
+ * `odradek broker log-dirs` and `odradek broker log-level`. The node that receives these requests forwards them to the
+ * selected broker.
  */
 import { parseNodeId } from '../../base/ids.ts';
 import { eventComponents, type EventLevel } from '../../ports/event-log.ts';

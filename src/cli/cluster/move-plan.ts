@@ -1,6 +1,6 @@
 /**
  * The option `--plan` of commands that move replicas: predicts the moves without changing the cluster. The prediction
- * runs the decisions of the controller on a copy of the metadata.
+ * runs the controller's decision logic on a copy of the metadata.
  */
 import { mapConcurrently } from '../../api/group/lag.ts';
 import { unmovableReplicas } from '../../api/cluster/health-findings.ts';
@@ -24,8 +24,8 @@ import { fetchConfigs } from './configs.ts';
 import { replicaLocations, sizeText, warnUnavailableBrokers } from './logs.ts';
 
 /**
- * Assumed copy rate of a broker that reports no rate, because it runs an old release. The value is the default of the
- * setting `broker.catch_up_rate`.
+ * Brokers with an old release do not report their copy rate, so the plan assumes this rate. The value is the default of
+ * the setting `broker.catch_up_rate`.
  */
 const rateDefault = 32 * 1024 * 1024;
 
@@ -101,7 +101,7 @@ export interface CalculatedPlan extends MovePlan {
 export async function makePlan(context: CommandContext, commands: readonly MetadataCommand[]): Promise<CalculatedPlan> {
   const { brokers, topics, logs } = await callCluster(context, async (admin) => {
     // The plan needs every broker that has a replica. The function lists the brokers before and after it fetches the
-    // topics, because brokers can be added or removed in this time.
+    // topics, because brokers can be added or removed in the meantime.
     const found = new Map<BrokerId, BrokerImage>();
     for await (const broker of admin.cluster.brokers()) found.set(broker.brokerId, broker);
     const names: string[] = [];
@@ -124,10 +124,7 @@ export async function makePlan(context: CommandContext, commands: readonly Metad
   throw new CliError({ exit: 'failed', message: metadataProblem(refusal, optionsOfFields).message });
 }
 
-/**
- * Returns the result of `action`, or undefined if the topic no longer exists, because a client has deleted it since the
- * command listed the topics.
- */
+/** Returns the result of `action`, or undefined if the topic was deleted after the command listed the topics. */
 export async function unlessTopicDeleted<Value>(action: () => Promise<Value>): Promise<Value | undefined> {
   try {
     return await action();
@@ -138,8 +135,8 @@ export async function unlessTopicDeleted<Value>(action: () => Promise<Value>): P
 }
 
 /**
- * If several brokers have the same load, the controller places a new replica on one of them at random, so the real
- * moves can differ from the plan.
+ * If several brokers have the same load, the controller places a new replica on one of them at random. The real moves
+ * can therefore differ from the plan.
  */
 const planContext: DecideContext = {
   clusterId: '' as DecideContext['clusterId'],
@@ -208,9 +205,7 @@ function storageOf(image: MetadataImage, brokers: readonly BrokerLogDirs[]): Rea
   return reports;
 }
 
-/**
- * Returns the sizes of the new replicas of partitions that are moving. The keys are results of `topicIdPartitionText`.
- */
+/** Returns the sizes of the new replicas of partitions that are moving. The keys come from `topicIdPartitionText`. */
 function copiedBytesOf(image: MetadataImage, brokers: readonly BrokerLogDirs[]): ReadonlyMap<string, number> {
   const copied = new Map<string, number>();
   for (const { brokerId, topic, partition, sizeBytes } of replicaLocations(brokers)) {

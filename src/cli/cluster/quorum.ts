@@ -63,8 +63,8 @@ function statusText(status: QuorumStatus, { terminal, options }: CommandContext)
 }
 
 /**
- * Returns the columns of the voter list. Only the leader knows the log position and the last contact of each voter, so
- * these columns contain dashes if another node has answered.
+ * Returns the columns of the voter list. Only the leader knows the log position and the last contact of each voter. If
+ * another node has answered, these two columns contain dashes.
  */
 function voterColumns({ quorum, silentNodes }: QuorumStatus): readonly ListColumn<QuorumVoter>[] {
   const roleOf = ({ voterId }: QuorumVoter): string => {

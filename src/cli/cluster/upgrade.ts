@@ -1,5 +1,5 @@
 /**
- * `odradek cluster upgrade`: compares the release of each node with the wanted release, and prints the next step of a
+ * `odradek cluster upgrade`: compares the release of each node with the target release, and prints the next step of a
  * rolling upgrade. An operator performs the step and runs the command again. With `--to`, the command prints the steps
  * that return the cluster to the previous release. After `--finish` has raised the feature levels, the cluster cannot
  * return to the previous release.
@@ -17,7 +17,7 @@ interface NodeRelease {
   readonly nodeId: number;
   readonly endpoint: string;
   readonly leadsQuorum: boolean;
-  /** Release that the node runs; undefined if the node does not answer. */
+  /** The release that the node runs, or undefined if the node does not answer. */
   readonly release: string | undefined;
 }
 
@@ -37,8 +37,8 @@ export type UpgradeStep =
   | { readonly type: 'none' };
 
 /**
- * Returns the next step of the upgrade. The leader of the quorum gets the wanted release last, so that the quorum
- * elects a new leader only once.
+ * Returns the next step of the upgrade. The leader of the quorum is upgraded last, so that the quorum elects a new
+ * leader only once.
  */
 export function nextUpgradeStep({ wanted, nodes, problems, features }: UpgradeState): UpgradeStep {
   const stopped = nodes.find(({ release }) => release === undefined);
@@ -134,7 +134,7 @@ async function finishUpgrade(context: CommandContext, state: UpgradeState, step:
   });
 }
 
-/** The upgrade continues in spite of these problems, because they do not stop a replica or a voter. */
+/** The problems in this list do not block the upgrade, because they do not stop a replica or a voter. */
 const harmlessProblems = ['CLOCK_SET', 'DISK_NEARLY_FULL', 'NODE_LATE'];
 
 async function fetchState(context: CommandContext, wanted: string): Promise<UpgradeState> {

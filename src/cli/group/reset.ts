@@ -43,7 +43,7 @@ export async function resetGroup(context: CommandContext, name: string, options:
 
 /**
  * Returns the positions that are `count` records before the end of each partition. To find the start and the end of
- * each partition, the function runs two resets as dry runs.
+ * each partition, the function makes two dry runs of a reset.
  */
 async function positionsBeforeEnd(
   context: CommandContext,

@@ -1,6 +1,6 @@
 /**
- * Writes many records for `odradek produce` and `odradek copy`, and counts the acknowledged records. The timeout limits
- * only the time in which no record is acknowledged, so the command can write records for hours.
+ * Writes many records for `odradek produce` and `odradek copy`, and counts the acknowledged records. The timeout
+ * restarts whenever a write completes, so the command can write records for hours.
  */
 import type { OdradekClient } from '../../client/client.ts';
 import { OdradekError } from '../../client/errors.ts';
@@ -17,18 +17,22 @@ export interface BulkWriterOptions {
   readonly client: OdradekClient;
   readonly topic: string;
   readonly settings: Pick<ProducerOptions, 'acks' | 'compression' | 'recordBytesMax'>;
-  /** Returns the finished part of the input, from 0 to 1, or undefined if the size of the input is unknown. */
+  /**
+   * Returns the fraction of the input that has been read, from 0 to 1, or undefined if the size of the input is
+   * unknown.
+   */
   readonly inputFraction: () => number | undefined;
   /**
-   * True if the user types the records. The class then shows no progress line, because the line would overwrite the
-   * typed text.
+   * True if the user types the records. In that case, the class shows no progress line, because the line would
+   * overwrite the typed text.
    */
   readonly isTyped: boolean;
 }
 
 const checkIntervalMs = 1_000;
 /**
- * The command prints a message if no record is acknowledged for this time. A normal leader election takes less time.
+ * The command prints a message if no record is acknowledged for this duration. A normal leader election takes less
+ * time.
  */
 const reportAfterMs = 5_000;
 /**
@@ -43,7 +47,7 @@ export class BulkWriter {
   readonly #progress: RecordProgress;
   #sent = 0;
   #written = 0;
-  /** Number of records that the broker may have written without an acknowledgement. */
+  /** Number of records that the broker may have written although no acknowledgement arrived. */
   #uncertain = 0;
   /** For each unfinished call of `write`, the number of records that the command had sent before this call. */
   readonly #unacknowledged = new Set<number>();
@@ -91,7 +95,10 @@ export class BulkWriter {
     if (this.#problem !== undefined) await this.untilAcknowledged();
   }
 
-  /** Waits until each record is acknowledged or has failed. If a record has failed, the method then throws an error. */
+  /**
+   * Waits until each record is acknowledged or has failed. If a record has failed, the method throws an error after the
+   * wait.
+   */
   async untilAcknowledged(): Promise<void> {
     while (this.#openCalls > 0) await new Promise<void>((resolve) => (this.#onCallEnd = resolve));
     if (this.#problem === undefined) return;
@@ -136,7 +143,7 @@ export class BulkWriter {
       this.#written += Number(problem.facts['written'] ?? 0);
       this.#uncertain += Number(problem.facts['mayBeWritten'] ?? 0);
     }
-    // If a write has failed and an input line is invalid, the command reports the failed write.
+    // In the error report, a failed write takes precedence over an invalid input line.
     if (this.#problem === undefined || !(this.#problem instanceof OdradekError)) this.#problem = problem;
   }
 
@@ -172,7 +179,8 @@ export class BulkWriter {
 
   #failure(): unknown {
     const problem = this.#problem;
-    // If the error is not an `OdradekError`, a line of the input is invalid. The records before this line are written.
+    // An error that is not an `OdradekError` means that a line of the input is invalid. The records before this line
+    // are written.
     if (!(problem instanceof OdradekError)) return problem;
     const [inOrder = this.#sent] = this.#unacknowledged;
     const written = describeWritten({ written: this.#written, inOrder, uncertain: this.#uncertain });
@@ -191,8 +199,8 @@ export class BulkWriter {
     const { topic } = this.#options;
     return {
       exit: 'failed',
-      // An error with `recordBytesMax` comes from the client library, and its message names an option that users of the
-      // command do not know. The command prints the message of any other error unchanged.
+      // An error with `recordBytesMax` comes from the client library. Its message names an option that the command does
+      // not have. The command therefore replaces this message. Other messages are printed unchanged.
       message:
         recordBytesMax === undefined
           ? message

@@ -18,7 +18,7 @@ import { recordPrinter, type RecordPrinter } from './format.ts';
 import { parseOffsetRange, parsePosition, positionHint, type OffsetRange, type OffsetSpec } from './offset-range.ts';
 
 interface ConsumeOptions {
-  /** Position of the first record to print. Default: start. */
+  /** Position of the first record to print. The default is `start`. */
   readonly from?: string;
   readonly limit?: string;
   readonly partition?: string;
@@ -26,7 +26,7 @@ interface ConsumeOptions {
 }
 
 interface GroupOptions {
-  /** Position at which the group starts to read partitions without a committed offset. Default: start. */
+  /** Position at which the group starts to read partitions without a committed offset. The default is `start`. */
   readonly from?: string;
   readonly limit?: string;
   readonly partition?: string;
@@ -50,7 +50,8 @@ interface PartitionRange {
   next: number;
   until: number;
   /**
-   * The command does not print records with a timestamp before `fromMs`. The first batch of the range can contain some.
+   * The command does not print records with a timestamp before `fromMs`. The first batch of the range can contain such
+   * records.
    */
   readonly fromMs: number;
   readonly untilMs: number;
@@ -110,16 +111,16 @@ interface OffsetSearch {
 interface FoundOffsets {
   readonly found: readonly PartitionOffsets[];
   readonly unavailable: readonly number[];
-  /** Time for which the command can still wait for the unavailable partitions. */
+  /** How much longer the command can wait for the unavailable partitions. */
   readonly leftMs: number;
 }
 
-/** A working broker gets this time for its answer, even if earlier waits have used the whole timeout. */
+/** Minimum time to wait for the answer of a broker. It applies even if earlier waits have used the whole timeout. */
 const answerMsMin = 500;
 
 /**
- * Returns the offsets of the partitions whose brokers answer. The command prints the records of these partitions first,
- * and the records of the other partitions later. With `--follow`, the function waits for all partitions.
+ * Returns the offsets of each partition whose broker is reachable. The command prints the records of these partitions
+ * first, and the records of the other partitions later. With `--follow`, the function waits for all partitions.
  */
 async function findOffsets(
   context: CommandContext,
@@ -185,8 +186,8 @@ async function searchTopic(
       return { ...found, wasMissing: reported.has('missing') };
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
-      // If the deadline has ended the last attempt early, its error reports only a timeout. The function therefore
-      // throws the error of the previous attempt, which contains the reason of the outage.
+      // If the last attempt was interrupted by the deadline, its error reports only a timeout. The function therefore
+      // throws the error of the previous attempt, which contains the reason for the outage.
       if (latest !== undefined && clock.monotonicMs() >= endMs) throw latest;
       latest = error;
       const { exit, reason, message, hint = '' } = error.failure;
@@ -249,7 +250,7 @@ interface TopicPrinterOptions {
   readonly topic: string;
   readonly printer: RecordPrinter;
   readonly limit: number;
-  /** Number of records to print, calculated from the offsets; infinite with `--follow`. */
+  /** Number of records to print, calculated from the offsets. It is infinite with `--follow`. */
   readonly toPrint: number;
 }
 
@@ -363,8 +364,8 @@ export async function consumeAsGroup(
       const stopped = signals.waitUntilFirst().then(() => consumer.close());
       try {
         while (remaining > 0) {
-          // The request for the next record marks the previous record as finished, so the command prints each record
-          // before it requests the next record.
+          // A call of `next` marks the previous record as finished, so the command must print that record before the
+          // call.
           const record = await consumer.next();
           if (record === undefined) break;
           printer.print([record]);

@@ -1,7 +1,7 @@
 /**
  * `odradek copy`: copies the records of a topic to another topic. The command commits the offsets of the copied records
- * for a consumer group in the source cluster, so that the user can interrupt the copy and continue it later. After a
- * crash, the next run copies some records again.
+ * for a consumer group in the source cluster. With these offsets, the user can interrupt the copy and continue it
+ * later. After a crash, the next run copies some records again.
  */
 import type { PartitionOffsets } from '../../client/admin/offsets.ts';
 import type { OdradekClient } from '../../client/client.ts';
@@ -25,7 +25,10 @@ import { waitForTopic } from './consume.ts';
 import { readCodec } from './produce.ts';
 
 interface CopyOptions {
-  /** Endpoints or context of the cluster with the target topic; undefined if both topics are in the same cluster. */
+  /**
+   * Endpoints or context of the cluster that has the target topic. The field is undefined if both topics are in the
+   * same cluster.
+   */
   readonly to?: string;
   readonly follow?: boolean;
   readonly compression: string;
@@ -117,7 +120,7 @@ class CopyPositions {
     this.#next.set(partition, next);
     this.#timer ??= this.#context.clock.callAfterMs(saveIntervalMs, () => {
       // If this commit fails, the command ignores the error. At the end of the copy, the command commits the offsets
-      // again, and then reports an error.
+      // again, and reports an error if that commit fails.
       this.save().catch(() => {});
     });
   }

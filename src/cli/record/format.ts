@@ -1,7 +1,7 @@
 /**
- * The output formats of `odradek consume`, and the parser for `odradek produce --format ndjson`, which reads the same
- * JSON lines. In JSON, a key or value is a string if its bytes are valid UTF-8, and otherwise { "base64": "…" }. A
- * missing key or value is null.
+ * The output formats of `odradek consume`, and the parser for `odradek produce --format ndjson`. Both commands use the
+ * same JSON lines. In JSON, a key or value is a string if its bytes are valid UTF-8. Otherwise, it is { "base64": "…"
+ * }. A missing key or value is null.
  */
 import { suggestion } from '../../base/nearest-name.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -49,7 +49,7 @@ const fieldNames = ['key', 'value', 'headers', 'timestampMs', 'partition', 'offs
 
 /**
  * Parses a line of the input. If the line is invalid, the result contains the reason, such as "is not a JSON object".
- * The caller writes the number of the line before this text.
+ * The caller writes the line number before this text.
  */
 export function parseRecordLine(line: string, nowMs: number): Result<ParsedRecord, string> {
   const parsed = parseJson(line);
@@ -106,7 +106,7 @@ function parseHeader(header: unknown): NewHeader | undefined {
 }
 
 export interface RecordPrinter {
-  /** Prints the records with one write, because a write for each record would take most of the time of the command. */
+  /** Prints all records with one write. One write per record would use most of the command's run time. */
   print(records: readonly PrintedRecord[]): void;
   /** The caller must call `end` after the last record. */
   end(): void;

@@ -17,7 +17,7 @@ export type OffsetSpec =
 
 export interface OffsetRange {
   readonly from: OffsetSpec;
-  /** End of the range; undefined if the user typed a single position. */
+  /** End of the range, or undefined if the user typed a single position. */
   readonly until: OffsetSpec | undefined;
 }
 

@@ -40,7 +40,8 @@ function lineParser(options: RecordOptions, clock: Clock): LineParser {
   }
   if (tombstone && key === null) throw usageError('--tombstone requires the key to delete', 'add --key TEXT');
   if (key !== null && keySeparator !== undefined) throw usageError('--key and --key-separator cannot be used together');
-  // An unset shell variable can cause an empty separator, which would give every record the same empty key.
+  // The separator can be empty because of an unset shell variable. An empty separator would give every record the same
+  // empty key.
   if (keySeparator === '') throw usageError('--key-separator is empty', "for example: --key-separator ':'");
   const headers = header.map((written) => readNameAndValue('--header', written));
   return (line, lineNumber) => {
@@ -48,7 +49,7 @@ function lineParser(options: RecordOptions, clock: Clock): LineParser {
       keySeparator === undefined
         ? { key, value: tombstone ? null : line }
         : splitLine(line, { lineNumber, separator: keySeparator });
-    // A spread of `fields` would be several times slower, and this function runs for each line.
+    // Using the spread operator on `fields` would be several times slower, and this function runs for each line.
     return {
       record: { key: fields.key, value: fields.value, timestampMs: clock.wallMs(), headers },
       partition: undefined,
@@ -120,7 +121,7 @@ export async function produceRecords(context: CommandContext, topic: string, opt
         client,
         topic,
         // The topic config `max.message.bytes` can be lower than `recordBytesLimit`. Only the broker checks this
-        // config, because users who can write to a topic may have no permission to read its configs.
+        // config, because the user may not have permission to read the configs of the topic.
         settings: { acks, compression, recordBytesMax: recordBytesLimit },
         inputFraction: () => terminal.inputFraction,
         isTyped: terminal.canAsk,
@@ -160,7 +161,7 @@ interface TopicToWrite {
   readonly firstLines?: readonly (string | Buffer)[];
 }
 
-/** Creates a missing topic only if the input contains a record, or if the command writes a tombstone. */
+/** Creates a missing topic only if the command has a record or a tombstone to write. */
 async function findOrCreateTopic(context: CommandContext, topic: string, hasRecord: boolean): Promise<TopicToWrite> {
   try {
     return await waitForTopic(context, topic, { isForWriting: true });
@@ -174,12 +175,15 @@ async function findOrCreateTopic(context: CommandContext, topic: string, hasReco
   }
 }
 
-/** Converts a line only when the producer takes its record, so the records before an invalid line are still written. */
+/**
+ * Converts each line only when the producer asks for the next record. As a result, the records before an invalid line
+ * are still written.
+ */
 function* lazyMap<From, To>(items: readonly From[], convert: (item: From, at: number) => To): Generator<To, void> {
   for (const [at, item] of items.entries()) yield convert(item, at);
 }
 
-/** Time from the first ctrl-C until the command prints that it still waits for acknowledgements. */
+/** Time from the first ctrl-C until the command reports that it is still waiting for acknowledgements. */
 const interruptReportMs = 3_000;
 
 /**

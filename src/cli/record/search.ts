@@ -1,5 +1,6 @@
 /**
- * `odradek search`: prints the records of a topic that match a text, a key or a header. The called node searches the topic.
+ * `odradek search`: prints the records of a topic that match a text, a key or a header. The search runs on the node
+ * that receives the request.
  */
 import { offset } from '../../base/positions.ts';
 import type { FieldToWrite } from '../../record/new-record.ts';
@@ -44,7 +45,7 @@ export async function searchRecords(
     partitions: partition === undefined ? [] : [partition],
     from: readFrom(from),
     until: readUntil(until),
-    // The command requests one record more than it prints, to find out whether the topic contains more matching
+    // The command requests one more record than it prints, to find out whether the topic contains more matching
     // records.
     limit: limit === undefined ? undefined : limit + 1,
     follow: false,

@@ -48,7 +48,7 @@ export async function setPassword(
 
 export async function deleteUser(context: CommandContext, user: string): Promise<void> {
   if (user === everyUser) throw usageError('* is not a user', 'delete the ACLs of all users with: odradek acl delete');
-  // The command waits until the quorum has a leader, because the called node may otherwise not know the newest ACLs.
+  // The command waits until the quorum has a leader. Without a leader, a node could answer with outdated ACLs.
   const deleted = await callCluster(context, ({ security }) => deleteAccess(security, user), { needsLeader: true });
   const { hasPassword, acls, hasLimits } = deleted;
   if (!hasPassword && acls === 0 && !hasLimits)
@@ -74,7 +74,7 @@ interface DeletedAccess {
   readonly hasLimits: boolean;
 }
 
-/** Deletes the password first, so that the user cannot log in after the deletion of an ACL that denies an operation. */
+/** Deletes the password before the ACLs. Otherwise, the user could still log in after a deny ACL has been deleted. */
 async function deleteAccess(security: Admin['security'], user: string): Promise<DeletedAccess> {
   const hasPassword = await security.deletePassword(user).then(
     () => true,

@@ -17,7 +17,7 @@ import { identityUri, type Identity } from '../../base/identity.ts';
 
 const dayMs = 86_400_000;
 const caDays = 3650;
-/** A certificate is valid from one hour before its creation, because the clocks of other machines may be late. */
+/** A certificate is valid from one hour before its creation, because the clocks of other machines may be behind. */
 const clockSkewMs = 3_600_000;
 
 /** The certificates are in PEM format. */
@@ -25,15 +25,16 @@ export interface CertificateAuthority {
   readonly certificate: string;
   readonly privateKey: KeyObject;
   /**
-   * Cross-signed certificate: the previous CA has signed the key of this CA, so that programs that know only the
-   * previous CA also accept the certificates of this CA. Empty if there was no previous CA.
+   * The cross-signed certificate, in which the previous CA signs the key of this CA. With this certificate, a program
+   * can accept certificates from this CA even if it knows only the previous CA. The field is empty if there was no
+   * previous CA.
    */
   readonly bridge: string;
 }
 
 export interface CertificateRequest {
   readonly identity: Exclude<Identity, { type: 'anonymous' }>;
-  /** Host names and IP addresses; empty for administrators. */
+  /** Host names and IP addresses. The list is empty for administrators. */
   readonly hosts: readonly string[];
   readonly publicKey: KeyObject;
   readonly validDays: number;

@@ -1,6 +1,6 @@
 /**
  * `odradek security invite` and `odradek security join`: give a certificate to a node on another machine. The private
- * key of the node never leaves the machine of the node. The invitation contains a random key, with which both machines
+ * key of the node never leaves the machine of the node. The invitation contains a random key. Both machines use it to
  * prove their identity and encrypt their messages (TLS-PSK).
  */
 import { createPublicKey, randomBytes, type KeyObject } from 'node:crypto';
@@ -28,7 +28,7 @@ const inviteMsMax = 600_000;
 const requestMsMax = 10_000;
 const messageBytesMax = 64 * 1024;
 const keyBytes = 24;
-/** With ECDHE, the key of a stolen invitation cannot decrypt messages that were recorded earlier. */
+/** With ECDHE, an attacker cannot use a stolen invitation to decrypt earlier messages. */
 const pskTls = { ciphers: 'ECDHE-PSK-CHACHA20-POLY1305', minVersion: 'TLSv1.2', maxVersion: 'TLSv1.2' } as const;
 const pskIdentity = 'odradek';
 
@@ -44,7 +44,8 @@ interface Invitation extends InviteOptions {
 export async function inviteNode(terminal: Terminal, { id, host, folder, listen }: Invitation): Promise<void> {
   const authority = readAuthority(folder);
   const node = planNode(folder, id, host);
-  // The new node connects to this machine, which has the CA. Node 1, the first voter in the list, also runs here.
+  // The new node connects to this machine, which has the CA. The first voter in the list (node 1) also runs on this
+  // machine.
   const endpoint = listen ?? endpointOf(hostOfVoter(node.voters[0] ?? ''), invitePort);
   if (!isDialable(endpoint)) throw usageError(`--listen is ${endpoint}, which is not HOST:PORT`);
   const key = randomBytes(keyBytes);
@@ -116,7 +117,7 @@ export async function joinCluster(terminal: Terminal, invitation: string, { fold
       ...hostAndPort(endpoint),
       ...pskTls,
       pskCallback: () => ({ psk: key, identity: pskIdentity }),
-      // The key of the invitation proves the identity of the server, which has no certificate for this connection.
+      // The server has no certificate for this connection. It proves its identity with the key of the invitation.
       checkServerIdentity: () => undefined,
     });
     await once(socket, 'secureConnect');

@@ -1,5 +1,5 @@
 /**
- * Explains why a command without credentials cannot connect, if a node answers but accepts only clients with TLS.
+ * Explains a failed connection when the node requires TLS but the command has no credentials.
  */
 import { networkInterfaces } from 'node:os';
 import { connect } from 'node:tls';
@@ -41,7 +41,8 @@ function ownEndpoints(): readonly string[] {
 
 function isSecureNode(endpoint: string): Promise<boolean> {
   return new Promise((resolve) => {
-    // The connection only shows whether a node answers, and transports no data, so the certificate needs no verification.
+    // The certificate needs no verification, because the connection carries no data. It only tests whether a node
+    // answers.
     const socket = connect({ ...hostAndPort(endpoint), ALPNProtocols: ['h2'], rejectUnauthorized: false });
     const end = (isSecure: boolean): void => {
       clearTimeout(timer);

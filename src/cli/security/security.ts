@@ -1,8 +1,8 @@
 /**
  * `odradek security`: creates the CA of a cluster and the certificates of its nodes and users.
  *
- * All files of a machine are in one folder: `ca.crt`, `node.pem`, `odradek.yaml`, and on the first machine also `ca.key`
- * and `admin.pem`.
+ * All files of a machine are in one folder: `ca.crt`, `node.pem` and `odradek.yaml`. The first machine also has
+ * `ca.key` and `admin.pem`.
  */
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
@@ -91,7 +91,7 @@ export function startLines(folder: string): readonly string[] {
 
 /**
  * Creates the certificate and the private key of a node that cannot run `join`. The user must copy the private key to
- * the node. With `join`, the private key never leaves the node, because `join` creates the key there.
+ * the node. In contrast, `join` creates the private key on the node, so the key is never copied.
  */
 export function addNode(
   terminal: Terminal,
@@ -108,7 +108,7 @@ export function addNode(
 
 /**
  * Creates another CA, which signs all later certificates. Nodes and clients continue to accept the certificates of the
- * previous CA until `removeOldAuthorities` removes the previous CA.
+ * previous CA until `removeOldAuthorities` removes that CA.
  */
 export function replaceAuthority(terminal: Terminal, { folder }: FolderOption): void {
   const previous = readAuthority(folder);
@@ -232,8 +232,8 @@ export function readAuthority(folder: string): CertificateAuthority {
 }
 
 /**
- * Returns the host, the roles and the voters for the settings of a node. The node gets the role `quorum` only if the
- * setting `quorum.voters` of this machine contains the node.
+ * Returns the host, the roles and the voters for the settings of a node. The node gets the role `quorum` only if it is
+ * listed in this machine's setting `quorum.voters`.
  */
 export function planNode(folder: string, writtenId: string, host: string | undefined): PlannedNode {
   const id = parseNodeId(Number(writtenId));

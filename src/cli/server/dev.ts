@@ -24,7 +24,7 @@ import type { WrittenSetting } from './setting-table.ts';
 import { namesIn, nodeConfigOf, settingsOf } from './settings.ts';
 
 export interface DevOptions {
-  /** Number of nodes. Default: the number of nodes in the data folder, or 1 if the data folder is new. */
+  /** Number of nodes. The default is the number of nodes in the data folder, or 1 if the data folder is new. */
   readonly brokers?: string;
   readonly data: string;
   readonly ephemeral?: boolean;
@@ -140,7 +140,8 @@ export async function runDev(options: DevOptions, terminal: Terminal): Promise<v
 }
 
 /**
- * Suggests the port 7081 or 7091 for `--port`, because commands without `-b` search for a cluster at these two ports.
+ * Suggests the port 7081 or 7091 for `--port`, because commands look for a cluster at these two ports if `-b` is
+ * omitted.
  */
 function otherPort(port: string): string {
   return `--port ${port === '7081' ? 7091 : 7081}`;
@@ -154,8 +155,8 @@ async function waitUntilServing(node: RunningNode): Promise<true> {
 }
 
 /**
- * Waits for a moment before the command searches for other clusters on this machine. The search would delay the first
- * requests of clients.
+ * Waits for a moment before the command searches for other clusters on this machine. An immediate search would delay
+ * the first requests of clients.
  */
 async function firstRequests(): Promise<true> {
   await delay(new NodeClock(), examplesAfterMs);
@@ -172,7 +173,9 @@ function temporaryFolder(): string {
 interface Welcome {
   readonly version: string;
   readonly endpoints: readonly string[];
-  /** HTTP endpoint of the first node; undefined if the port of the API is so high that no port remains for HTTP. */
+  /**
+   * HTTP endpoint of the first node. It is undefined if the port of the API is so high that no port remains for HTTP.
+   */
   readonly httpEndpoint: string | undefined;
   readonly kafkaEndpoints: readonly string[];
   readonly dataPath: string;

@@ -1,6 +1,6 @@
 /**
- * Explains why a node cannot start, for example because of a port in use or a full disk, and how the operator can solve
- * the problem.
+ * Explains why a node cannot start, and how the operator can solve the problem. Examples are a full disk or a port that
+ * is in use.
  */
 import { join } from 'node:path';
 import { FaultError } from '../../base/assert.ts';

@@ -1,6 +1,6 @@
 /**
- * Finds the cluster on this machine, for commands without `-b` and without a context. If the clusters of `odradek dev`
- * and `make quorum` both run, a command fails, because it could otherwise write records to the wrong cluster.
+ * Finds the cluster on this machine, for commands without `-b` and without a context. If both `odradek dev` and
+ * `make quorum` are running, the command fails, because it could write records to the wrong cluster.
  */
 import type { Network } from '../../ports/stream.ts';
 import { callUnary } from '../../ports/unary.ts';
@@ -12,7 +12,7 @@ const responseMsMax = 2_000;
 
 /**
  * Returns the options with the endpoints of the running nodes, so that the command does not wait for stopped nodes.
- * Throws an error if two clusters run.
+ * Throws an error if two clusters are running.
  */
 export async function findLocalCluster(network: Network, options: CommonOptions): Promise<CommonOptions> {
   if (options.isClusterNamed !== false) return options;
@@ -27,7 +27,10 @@ export async function findLocalCluster(network: Network, options: CommonOptions)
   return { ...options, brokers };
 }
 
-/** Returns `odradek`, or `odradek -b ENDPOINT` if a command without `-b` would call another cluster or fail. */
+/**
+ * Normally returns `odradek`. Returns `odradek -b ENDPOINT` if a command without `-b` would fail or call another
+ * cluster.
+ */
 export async function commandFor(network: Network, endpoint: string, options?: CommonOptions): Promise<string> {
   try {
     const known = options ?? readCommonOptions({ output: 'table' });
@@ -36,7 +39,7 @@ export async function commandFor(network: Network, endpoint: string, options?: C
       if (brokers.includes(endpoint)) return 'odradek';
     }
   } catch {
-    // Without `-b`, commands fail, because several clusters run on this machine or because the file with contexts is
+    // Commands would fail without `-b`: either several clusters are running on this machine, or the contexts file is
     // invalid.
   }
   return `odradek -b ${endpoint}`;

@@ -63,7 +63,7 @@ function factText(value: unknown): string {
 
 interface HttpPort extends Pick<HttpListenOptions, 'endpoint' | 'security' | 'eventLog'> {
   readonly config: NodeConfig;
-  /** Returns the running node, or undefined while the node starts. */
+  /** Returns the running node, or undefined while the node is starting. */
   readonly findNode: () => RunningNode | undefined;
   readonly sources: readonly MetricsSource[];
   readonly onFatal: (fault: unknown) => void;
@@ -74,8 +74,8 @@ const noChanges =
   'the HTTP port of this node allows no changes; use the command line, or set http.allow_changes to true';
 
 /**
- * Serves the public API as JSON, the web console, and the pages /metrics, /healthz and /readyz. /readyz answers 503 with
- * the reason while the node is not ready.
+ * Serves the public API as JSON, the web console, and the pages /metrics, /healthz and /readyz. While the node is not
+ * ready, /readyz answers with status 503 and the reason.
  */
 async function openHttpPort({ config, findNode, sources, onFatal, ...options }: HttpPort): Promise<HttpListener> {
   const pages = {
@@ -101,7 +101,7 @@ async function openHttpPort({ config, findNode, sources, onFatal, ...options }: 
     pages,
     consoleFolder: new URL('../console/', import.meta.url),
     // The web console shows commands that begin with this name. The name is never the path of the program, because the
-    // user of the console can work on another machine, which may not have this path.
+    // user of the console may be on another machine.
     commandName: ownProgramName() === 'npx odradek' ? 'npx odradek' : 'odradek',
     api: {
       descriptorSet: apiDescriptorSet,
@@ -122,12 +122,12 @@ async function openHttpPort({ config, findNode, sources, onFatal, ...options }: 
 interface RealNodeOptions {
   readonly config: NodeConfig;
   readonly dataFolder: string;
-  /** True if the data is deleted when the process ends, so that the node does not need to flush its files. */
+  /** True if the data is deleted when the process ends. In that case, the node does not need to flush its files. */
   readonly isEphemeral: boolean;
   readonly logLevel: EventLevel;
   readonly terminal: Terminal;
   readonly asPretty: boolean;
-  /** Called when the node serves clients. The function must stop the node before its promise resolves. */
+  /** Called when the node is ready to serve clients. The function must stop the node before its promise resolves. */
   readonly whileServing: (node: RunningNode, emit: EmitInfo) => Promise<void>;
 }
 
@@ -182,8 +182,8 @@ export async function openRealNode(options: RealNodeOptions): Promise<void> {
       thresholds,
       descriptorSet: apiDescriptorSet,
       onFatal,
-      // The HTTP port is open during the start, so that `/readyz` can report that the node is starting. The node opens
-      // its API port before its HTTP port, because the start must fail if another node uses the API port.
+      // The HTTP port is already open during startup, so that `/readyz` can report that the node is starting. The node
+      // opens its API port before its HTTP port, because the start must fail if another node uses the API port.
       whenListening: async () => {
         if (config.httpListen !== undefined) await openHttp(config.httpListen);
       },

@@ -1,6 +1,6 @@
 /**
- * All settings of `odradek server`. The code that reads the YAML file, the environment variables and the flags uses
- * this table. The environment variable ODRADEK_SECTION__NAME sets the setting `section.name`.
+ * All settings of `odradek server`. This table is used to read the YAML file, the environment variables and the flags.
+ * The environment variable ODRADEK_SECTION__NAME sets the setting `section.name`.
  */
 import { isDialable } from '../../base/endpoint.ts';
 import type { NodeRole } from '../../base/identity.ts';
@@ -343,6 +343,6 @@ function inYaml(written: SettingText): string {
 export interface WrittenSetting {
   readonly key: string;
   readonly written: SettingText;
-  /** Place that contains the value, such as `odradek.yaml:12`, `ODRADEK_NODE__ID` or `--set`. */
+  /** The place where the value was set, such as `odradek.yaml:12`, `ODRADEK_NODE__ID` or `--set`. */
   readonly origin: string;
 }

@@ -1,6 +1,6 @@
 /**
- * Reads settings from a YAML file, with the line of each setting. The program loads this file only if a settings file
- * exists, because the YAML library would make each start about 10 % slower.
+ * Reads settings from a YAML file, with the line number of each setting. The program loads this module only if a
+ * settings file exists, because the YAML library would make each start about 10 % slower.
  */
 import { isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -36,7 +36,7 @@ export function settingsFromYaml(yaml: string, fileName: string): Result<Written
       const written = valueOf(value);
       if (written !== undefined) settings.push({ key: name, written, origin });
       else if (isMap(value)) walk(value, name);
-      // An empty section is valid, because all of its settings can be comments.
+      // An empty section is valid, because all of its settings may be commented out.
       else if (path !== '' || !(value === null || isScalar(value))) problems.push(`${origin}: ${name} has no value`);
     }
   };

@@ -25,7 +25,7 @@ const prefix = 'ODRADEK_';
 
 /**
  * Reads the settings from environment variables. The variable ODRADEK_SECTION__NAME sets the setting `section.name`.
- * The function ignores variables without two underscores, such as ODRADEK_BROKERS, because they are options of
+ * The function ignores variables without a double underscore, such as ODRADEK_BROKERS, because they are options of
  * commands.
  */
 export function settingsFromEnvironment(environment: Readonly<Record<string, string | undefined>>): WrittenSetting[] {

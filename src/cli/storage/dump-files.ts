@@ -29,7 +29,8 @@ export interface FileBytes {
 }
 
 /**
- * Opens a file for the function `use`. If a running node appends data to the file, `use` does not read the new data.
+ * Opens a file and passes it to the callback `use`. If a running node appends data to the file, `use` does not read the
+ * new data.
  */
 export async function withFileBytes(path: string, use: (file: FileBytes) => Promise<void>): Promise<void> {
   const handle = open(path);
@@ -97,7 +98,7 @@ class SegmentReader {
 
   /**
    * Returns the position of the next valid batch after a damaged batch. The method first uses the size in the header of
-   * the damaged batch, because a search through all bytes could find a record value that looks like a batch.
+   * the damaged batch. A search through all bytes is less reliable, because a record value can look like a batch.
    */
   findBatchAfter(damagedPosition: number): number | undefined {
     const declaredEnd = this.#declaredEnd(damagedPosition);
@@ -126,7 +127,7 @@ class SegmentReader {
   }
 
   /**
-   * Checks only the magic byte of a possible batch, because decoding a batch header at every position would be much
+   * Checks only the magic byte of a possible batch, because decoding a whole header at every position would be much
    * slower.
    */
   #hasMagicAt(position: number): boolean {

@@ -43,7 +43,10 @@ export type DumpEntry =
       readonly lastOffset: number;
       readonly why: string;
     }
-  /** The offsets from `firstOffset` to `lastOffset` are missing. An unknown first or last offset is null. */
+  /**
+   * The offsets from `firstOffset` to `lastOffset` are missing. Each of the two fields is null if the offset is
+   * unknown.
+   */
   | {
       readonly kind: 'damage';
       readonly position: number;
@@ -87,8 +90,8 @@ const fieldLengthMax = 120;
 const dateMsMax = 8.64e15;
 
 /**
- * Returns an entry as one line of text. The output has no aligned columns, because the alignment would need all entries
- * in memory, and a segment can have millions of entries.
+ * Returns an entry as one line of text. The columns are not aligned, because alignment needs all entries in memory. A
+ * segment can have millions of entries.
  */
 export function dumpLine(entry: DumpEntry): string {
   switch (entry.kind) {

@@ -55,8 +55,7 @@ export async function dumpStorageFiles(terminal: Terminal, { paths, isDeep, outp
 }
 
 function findKind(path: string): FileKind {
-  // The broker adds `.deleted` to the names of files that it will delete, and `.partial` to the names of files that it
-  // has not finished writing.
+  // The suffix `.deleted` marks a file that the broker will delete. The suffix `.partial` marks an incomplete file.
   const name = basename(path).replace(/\.deleted$|\.partial$/, '');
   // The name of a LevelDB file has 6 digits, and the name of a segment has 20 digits.
   if (/^\d{6}\.(?:log|ldb)$/.test(name))

@@ -1,7 +1,7 @@
 /**
  * `odradek storage verify`: reads all partition logs in the given folders, and reports damaged files with the affected
- * offsets. The broker can continue to run, but the command can report records as incomplete while the broker writes
- * them.
+ * offsets. The broker can continue to run. However, if it is writing records, the command may report them as
+ * incomplete.
  */
 import { readdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';

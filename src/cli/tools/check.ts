@@ -52,7 +52,7 @@ async function checkQuorum(context: CommandContext): Promise<CheckResult> {
 
 /** Connects to each broker at the endpoint that the cluster advertises to clients. */
 async function checkConnect(context: CommandContext): Promise<CheckResult> {
-  // This call also returns fenced brokers, which are missing in the metadata that clients use.
+  // This call also returns fenced brokers, which are missing from the metadata that clients use.
   const brokers = await listAll(context, ({ cluster }) => cluster.brokers({ consistency: 'local' }));
   if (brokers.length === 0) return { state: 'critical', summary: 'no broker is registered' };
   const { network, options } = context;

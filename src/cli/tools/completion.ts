@@ -1,6 +1,6 @@
 /**
- * Completion of commands, options and topic names in shells. The shell scripts call the hidden command `odradek
- * complete`, so they do not contain the names of commands and options.
+ * Shell completion for commands, options and topic names. The shell scripts call the hidden command `odradek complete`,
+ * so they do not contain the names of commands and options.
  */
 import type { Command } from 'commander';
 import { usageError } from '../errors.ts';

@@ -38,7 +38,7 @@ interface NewContext {
   readonly endpoints: string;
 }
 
-/** Adds or changes a context. If no context is current, the new context becomes the current context. */
+/** Adds or changes a context. If no context is selected yet, the function selects this one. */
 export function addContext(
   terminal: Terminal,
   { name, endpoints }: NewContext,

@@ -22,7 +22,7 @@ const nextSteps: Readonly<Record<ErrorAction, string>> = {
 };
 
 interface ErrorRow {
-  /** Errors that only the client library reports have no number. */
+  /** An error has no number if only the client library reports it. */
   readonly code?: number;
   readonly status?: StatusName;
   readonly action: ErrorAction;
@@ -36,8 +36,8 @@ const rows = Object.entries<ErrorRow>({ ...errorCodes, ...clientErrorCodes })
 type Row = (typeof rows)[number];
 
 /**
- * Explains the error with the number or the name `written`, or lists all errors. The name can have upper or lower case,
- * and dashes or underscores.
+ * Explains one error, or lists all errors. `written` is the number or the name of the error. A name can be in upper or
+ * lower case, with dashes or underscores.
  */
 export function printErrors(terminal: Terminal, options: OutputOptions, written: string | undefined): Promise<void> {
   if (written !== undefined) return printError(terminal, options, written);

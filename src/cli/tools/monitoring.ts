@@ -9,7 +9,7 @@ import type { Terminal } from '../terminal.ts';
 interface Alert {
   readonly name: string;
   readonly expression: string;
-  /** Prometheus sends the alert after the expression has been true for this time. */
+  /** Prometheus sends the alert after the expression has been true for this duration. */
   readonly after: string;
   readonly severity: 'critical' | 'warning';
   readonly summary: string;
@@ -101,7 +101,7 @@ interface Row {
   readonly isCollapsed?: boolean;
 }
 
-/** A metric is in the first row whose expression matches its name. */
+/** Each metric is shown in the first row whose expression matches its name. */
 const rows: readonly Row[] = [
   { title: 'Single partitions', metrics: /^odradek_(partition|replica)_(?!refusals)/, isCollapsed: true },
   { title: 'Cluster', metrics: /^odradek_(build|ready|partitions|raft|metadata)/ },

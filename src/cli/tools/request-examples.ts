@@ -1,6 +1,6 @@
 /**
- * Example requests for `odradek rpc METHOD --example`. An example in proto/README.md must be equal to the example of
- * the same method in this list. The list omits methods whose request needs no fields.
+ * Example requests for `odradek rpc METHOD --example`. Each example in proto/README.md must match the example for the
+ * same method in this list. The list omits methods whose request needs no fields.
  */
 import type { JsonObject } from '@bufbuild/protobuf';
 import { featureDefinitions } from '../../metadata/features.ts';

@@ -20,7 +20,7 @@ import { asJson, orNull, printDetails } from '../output.ts';
 import { plainPartition, plainTopic } from '../topic/topics.ts';
 
 /**
- * A folder or a file of the shell. A folder has the functions `list` and `enter`, a file has `cat`, and a topic has all
+ * A folder or a file of the shell. A folder has the functions `list` and `enter`. A file has `cat`. A topic has all
  * three functions.
  */
 interface ShellNode {
@@ -106,7 +106,7 @@ async function undefinedIfMissing<Value>(fetch: () => Promise<Value>): Promise<V
   }
 }
 
-/** `ls` lists only this number of the latest records of the metadata log. `cat` can print every record of this log. */
+/** `ls` shows at most this number of the latest records in the metadata log. `cat` can print any record. */
 const listedMax = 1000;
 
 async function recordIndexes(context: CommandContext): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 /**
  * `odradek verify run` tests whether a running cluster loses records, and `odradek verify check` checks a history file
- * of any log broker.
+ * from any log broker.
  *
  * Each value contains the id of the run, so that other programs can use the topic at the same time. The rest of the
  * value depends on the record number, so that the command detects a changed value.
@@ -44,7 +44,10 @@ export class VerifyValues {
     return head + this.#filler.slice(start, start + Math.max(0, this.#bytes - head.length));
   }
 
-  /** Returns the record number, a description of a changed value, or undefined for a value of another program. */
+  /**
+   * Returns the record number, or a description if the value was changed. Returns undefined if another program wrote
+   * the value.
+   */
   read(borrowedValue: Uint8Array | null): HistoryValue | undefined {
     const text = borrowedValue === null ? '' : Buffer.from(borrowedValue).toString('latin1');
     if (!text.startsWith(this.#prefix)) return undefined;

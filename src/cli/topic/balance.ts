@@ -1,7 +1,7 @@
 /**
- * `odradek partition balance`: spreads the replicas evenly over the brokers and racks. The cluster does this itself
- * after the delay `auto.replica.rebalance.delay.ms`, but the command does not wait for this delay. The command starts
- * only a few moves at a time, and chooses them by the same rules as the controller.
+ * `odradek partition balance`: spreads the replicas evenly over the brokers and racks. The cluster also does this
+ * automatically, but only after `auto.replica.rebalance.delay.ms`. The command does not wait for this delay. The
+ * command starts only a few moves at a time, and chooses them by the same rules as the controller.
  */
 import type { MetadataCommand } from '../../metadata/commands.ts';
 import type { PlannedMove } from '../../metadata/move-plan.ts';
@@ -12,8 +12,8 @@ import { durationOf, makePlan, printPlan, secondsText, unlessTopicDeleted, waiti
 import { counted, printDetails, progressLine } from '../output.ts';
 
 /**
- * Sets the delay before a rebalance of replicas to 0. The command applies this change only to its own copy of the
- * metadata, with which it plans the moves. The config of the cluster stays the same.
+ * Sets the delay before a rebalance of replicas to 0. The command applies this change only to the copy of the metadata
+ * that it uses for planning. The config of the cluster stays the same.
  */
 const withoutDelay: readonly MetadataCommand[] = [
   {
@@ -69,8 +69,8 @@ export async function balancePartitions(
 }
 
 /**
- * Starts the moves that can begin now and that balance brokers or racks. The controller itself starts all other moves,
- * for example from a draining broker.
+ * Starts each move that balances brokers or racks and can begin now. The controller itself starts all other moves, for
+ * example from a draining broker.
  */
 async function startMoves(context: CommandContext, moves: readonly PlannedMove[]): Promise<void> {
   const due = moves.filter(({ startMs, reason }) => startMs === 0 && (reason === 'balance' || reason === 'racks'));

@@ -1,5 +1,5 @@
 /**
- * `odradek partition moves`: lists the moves of replicas in progress, with their copy rates.
+ * `odradek partition moves`: lists the replica moves that are in progress, with their copy rates.
  */
 import { delay } from '../../ports/clock.ts';
 import type { OngoingReassignment } from '../../wire/api/topics.ts';
@@ -12,7 +12,10 @@ export interface MoveProgress {
   readonly totalBytes: number;
   readonly copiedBytes: number;
   readonly bytesPerSecond: number;
-  /** Expected time until the copy is complete. Undefined if nothing was copied while the command measured the rate. */
+  /**
+   * Expected time until the copy is complete. It is undefined if nothing was copied while the command measured the
+   * rate.
+   */
   readonly secondsLeft: number | undefined;
 }
 

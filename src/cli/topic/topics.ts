@@ -242,7 +242,7 @@ export async function createTopic(context: CommandContext, name: string, options
   if (created || validateOnly) warnLargeInSyncMin(context, creation.configs[inSyncMinConfig], replicationFactor);
 }
 
-/** A write never needs more in-sync replicas than the partition has replicas, even if the config is larger. */
+/** A write never needs more in-sync replicas than the replication factor, even if the config asks for more. */
 export function warnLargeInSyncMin({ terminal }: CommandContext, inSyncMin: unknown, replicaCount: number): void {
   if (Number(inSyncMin) > replicaCount)
     terminal.err(

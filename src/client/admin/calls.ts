@@ -1,6 +1,6 @@
 /**
- * Functions for the three kinds of admin calls: reads, changes, and lists with several pages. Every node can handle
- * admin calls. This file also checks the arguments that programs pass to admin calls.
+ * Functions for the three kinds of admin calls: reads, changes, and paginated lists. Every node can handle admin calls.
+ * This file also checks the arguments that programs pass to admin calls.
  */
 import { parseBrokerId, type BrokerId } from '../../base/ids.ts';
 import type { Result } from '../../base/result.ts';
@@ -28,8 +28,7 @@ export function read<Request, Reply>(
 }
 
 /**
- * Sends a change with a request id. With this id, the cluster applies the change only once, even if the client repeats
- * the request.
+ * Sends a change with a request id. The cluster applies the change only once, even if the client repeats the request.
  */
 export function change<Request extends { readonly requestId: string | undefined }, Reply>(
   caller: ClusterCalls,
@@ -74,8 +73,8 @@ export async function* list<
 }
 
 /**
- * Checks an argument of the program. The error message ends with `kind`, for example "a broker id; use a whole number
- * of at least 1".
+ * Checks an argument that the program has passed. The error message ends with `kind`, for example "a broker id; use a
+ * whole number of at least 1".
  */
 export function checkArgument<Value>(
   value: unknown,

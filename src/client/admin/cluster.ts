@@ -69,9 +69,7 @@ export class AdminCluster {
     return findings.map((finding) => ({ ...finding, remedy: withLibraryNames(finding.remedy) }));
   }
 
-  /**
-   * Returns the same findings as `health`, and the revision of the metadata from which the node created the findings.
-   */
+  /** Returns the same findings as `health`, together with the metadata revision that they are based on. */
   healthReport(options: CallOptions = {}): Promise<clusterApi.GetHealthResponse> {
     const codecs = [clusterApi.getHealthRequestCodec, clusterApi.getHealthResponseCodec] as const;
     const purpose = 'read the health of the cluster';
@@ -79,8 +77,9 @@ export class AdminCluster {
   }
 
   /**
-   * Returns all brokers in the order of their ids. With the consistency `local`, the called node returns its own copy
-   * of the metadata, which can be outdated. The call then succeeds even if the quorum has no leader.
+   * Returns all brokers in the order of their ids. With the consistency `local`, the node that receives the call
+   * returns its own copy of the metadata, which can be outdated. With `local`, the call succeeds even if the quorum has
+   * no leader.
    */
   brokers({
     consistency = 'linearizable',
@@ -106,9 +105,8 @@ export class AdminCluster {
   }
 
   /**
-   * Moves all replicas of a broker to other brokers. The cluster then gives the broker no new replicas. With `cancel`,
-   * the call cancels an earlier `drainBroker` call: the broker keeps the replicas that it still has, and can get new
-   * replicas.
+   * Moves all replicas of a broker to other brokers. The cluster also stops assigning new replicas to the broker. The
+   * option `cancel` stops an earlier drain: the broker keeps its remaining replicas, and can get new ones.
    */
   async drainBroker(
     id: number,
@@ -253,7 +251,7 @@ export class AdminCluster {
     return changeOnce(this.#caller, call, options);
   }
 
-  /** Transfers the leadership of the quorum to another voter. Default: the most up-to-date voter. */
+  /** Transfers the leadership of the quorum to another voter. By default, the most up-to-date voter is chosen. */
   async transferLeadership(to?: number, options: CallOptions = {}): Promise<void> {
     const request = { target: to === undefined ? undefined : checkVoterId(to) };
     const codecs = [quorumApi.transferLeadershipRequestCodec, quorumApi.transferLeadershipResponseCodec] as const;

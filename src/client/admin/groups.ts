@@ -14,7 +14,7 @@ import type { CallOptions } from '../deadline.ts';
 import { boundaryOf, checkOffset, timestampOf, type LogBoundary, type Position } from '../topic-partition.ts';
 import { changeOnce, checkArgument, list, read, type ChangeOptions } from './calls.ts';
 
-/** Partitions of one topic. Default: all partitions of the topic. */
+/** Partitions of one topic. By default, all its partitions are included. */
 export interface TopicPartitions {
   readonly topic: string;
   readonly partitions?: readonly number[];
@@ -26,14 +26,14 @@ export type ResetTarget =
   /** The group continues at the first record with this timestamp or a later timestamp. */
   | Date
   | { readonly offset: number }
-  /** Number that the call adds to each committed offset. The number can be negative. */
+  /** The call adds this amount to each committed offset. The amount can be negative. */
   | { readonly shift: number }
-  /** Name of another group, whose committed offsets the call copies. */
+  /** The name of another group. The call copies the committed offsets of that group. */
   | { readonly group: string }
   | { readonly positions: readonly (Position & { readonly note?: string })[] };
 
 export interface ResetOffsetsOptions extends ChangeOptions {
-  /** Partitions whose offsets the call changes. Default: all partitions with a committed offset. */
+  /** The partitions to reset. By default, the call resets all partitions that have a committed offset. */
   readonly partitions?: readonly TopicPartitions[];
   /**
    * If true, the call also changes the offsets of a group that has members. After the change, these members must join

@@ -10,13 +10,13 @@ import type { PartitionName } from '../topic-partition.ts';
 import { change, checkBrokerId, current, list, topicByName, type ChangeOptions } from './calls.ts';
 
 export interface ElectLeadersOptions extends ChangeOptions {
-  /** Topic whose partitions elect a leader. Default: all topics. */
+  /** The topic for which leaders are elected. The default is all topics. */
   readonly topic?: string | undefined;
-  /** Partitions that elect a leader. Default: all partitions of the topic. */
+  /** The partitions for which leaders are elected. The default is all partitions of the topic. */
   readonly partitions?: readonly number[];
   /**
-   * By default, the preferred replica of each partition becomes the leader. If this option is true and a partition has
-   * no leader, the cluster can also elect a replica that may not have all records.
+   * By default, the preferred replica of each partition becomes the leader. If this option is true, a partition without
+   * a leader can also get a leader that may lack some records.
    */
   readonly unclean?: boolean;
 }
@@ -24,8 +24,8 @@ export interface ElectLeadersOptions extends ChangeOptions {
 export interface PartitionToMove {
   readonly partition: number;
   /**
-   * Brokers that get the replicas, beginning with the preferred leader. If `brokers` is undefined, the call cancels the
-   * current move of the partition.
+   * Brokers that get the replicas. The first one is the preferred leader. If `brokers` is undefined, the call cancels
+   * the current move of the partition.
    */
   readonly brokers: readonly number[] | undefined;
 }
@@ -86,7 +86,7 @@ export class AdminPartitions {
     return change(this.#caller, call, options);
   }
 
-  /** Lists the partitions whose replicas are moving to other brokers now. */
+  /** Lists the partitions whose replicas are currently moving to other brokers. */
   moves(options: CallOptions = {}): AsyncIterableIterator<topicsApi.OngoingReassignment> {
     const codecs = [topicsApi.listReassignmentsRequestCodec, topicsApi.listReassignmentsResponseCodec] as const;
     const rows = ({ reassignments }: topicsApi.ListReassignmentsResponse) => reassignments;

@@ -41,7 +41,7 @@ export class AdminSecurity {
     return this.#setPassword({ user, password, passwordHashes: [] }, options);
   }
 
-  /** Sets the password of a user from password hashes. `users` returns the hashes of existing passwords. */
+  /** Sets the password of a user from password hashes. The method `users` returns the hashes of existing passwords. */
   setPasswordHashes(user: string, passwordHashes: PasswordHashes, options: CallOptions = {}): Changed {
     return this.#setPassword({ user, password: '', passwordHashes }, options);
   }

@@ -23,21 +23,21 @@ import {
 interface TopicOptions extends ChangeOptions {
   readonly configs?: ConfigsToSet;
   /**
-   * For each new partition, the ids of the brokers that get a replica. The first broker is the preferred leader.
-   * Default: the cluster chooses the brokers.
+   * For each new partition, the ids of the brokers that get a replica. The first broker is the preferred leader. By
+   * default, the cluster chooses the brokers.
    */
   readonly assignments?: readonly (readonly number[])[];
   /**
    * If false, the promise resolves even if some partitions have no leader yet. The field `isReady` of the result tells
-   * whether all partitions have a leader. Default: true.
+   * whether all partitions have a leader. The default is true.
    */
   readonly waitForLeaders?: boolean;
 }
 
 export interface CreateTopicOptions extends TopicOptions {
-  /** Number of partitions. Default: the cluster config `num.partitions`. */
+  /** Number of partitions. The default is the cluster config `num.partitions`. */
   readonly partitions?: number | undefined;
-  /** Number of replicas of each partition. Default: the cluster config `default.replication.factor`. */
+  /** Number of replicas of each partition. The default is the cluster config `default.replication.factor`. */
   readonly replicationFactor?: number | undefined;
   /**
    * If true, the call succeeds even if a topic with this name already exists. The call does not change the existing
@@ -51,7 +51,7 @@ export interface UpdateTopicOptions extends TopicOptions {
   readonly partitions?: number | undefined;
   /** New number of replicas of each partition. The call does not wait until the brokers have copied the records. */
   readonly replicationFactor?: number | undefined;
-  /** Value of `changedRevision` in a result of `get`. The call fails if the topic has changed after this revision. */
+  /** The `changedRevision` that `get` returned. The call fails if the topic has changed after this revision. */
   readonly expectedRevision?: number | undefined;
 }
 

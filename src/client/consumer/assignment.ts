@@ -31,8 +31,8 @@ export interface PartitionOffset extends TopicPartition {
 
 export interface Assignment {
   /**
-   * Starts the assignment. `onChange` gets the first partitions before the promise resolves, and then each change of
-   * the assignment.
+   * Starts the assignment. `onChange` is called with the first partitions before the promise resolves. Later, it is
+   * called for each change of the assignment.
    */
   start(onChange: (change: AssignmentChange) => void, time: Deadline): Promise<void>;
   commit(positions: readonly Position[], time: Deadline): Promise<void>;
@@ -50,8 +50,8 @@ export interface Assignment {
 }
 
 /**
- * Returns the metadata of a topic. If the topic does not exist, the function logs a warning and returns undefined, and
- * the consumer waits until the topic is created.
+ * Returns the metadata of a topic. If the topic does not exist, the function logs a warning and returns undefined. In
+ * that case, the consumer waits until the topic is created.
  */
 export async function findTopicOrWarn(
   { metadata, eventLog }: Pick<ClientContext, 'metadata' | 'eventLog'>,

@@ -1,6 +1,6 @@
 /**
- * A consumer reads records. The program gets the records in a loop, in batches, or in a function that `run` calls for
- * each record. README.md describes the guarantees R1 to R9 of a consumer.
+ * A consumer reads records. The program can iterate over single records or over batches, or it can pass a function that
+ * `run` calls for each record. README.md describes the guarantees R1 to R9 of a consumer.
  */
 import type { CommitOffsetsRequest } from '../../wire/api/group-members.ts';
 import type { ClientContext, ClientMember } from '../context.ts';
@@ -29,8 +29,8 @@ export interface BatchOptions {
   /** Maximum number of records in a batch. Default: 1,000. */
   readonly recordsMax?: number;
   /**
-   * Maximum time for which the consumer waits for more records after the first record of a batch. Default: 0, so a
-   * batch contains only the records that the consumer has already received.
+   * Maximum time to wait for more records after the first record of a batch. With the default of 0, a batch contains
+   * only the records that the consumer has already received.
    */
   readonly waitMs?: number;
 }
@@ -45,27 +45,27 @@ export interface NextOptions {
 export interface CommitOptions extends CallOptions {
   /**
    * Records to commit. The call also commits all earlier records of their partitions, even if the program is still
-   * processing them. If a program commits a record before it processes the record, no record is processed twice. The
-   * commit fails if the partition of a record has gone to another consumer.
+   * processing them. To process records at most once, commit each record before you process it. The commit fails if the
+   * partition of a record was reassigned to another consumer.
    */
   readonly through?: ConsumedRecord | readonly ConsumedRecord[];
 }
 
 /**
- * Position at which reading continues: an offset, the first record, the next new record, or the first record with a
- * given timestamp or a later timestamp.
+ * Position at which reading continues: an offset, the first record, the next new record, or the first record at or
+ * after a given timestamp.
  */
 export type SeekTarget = number | LogBoundary | Date;
 
 const closeTimeoutMsDefault = 10_000;
 /**
- * `close` waits for the functions that `run` has called, but at most for this part of its timeout. The consumer needs
- * the remaining time to leave its group.
+ * `close` spends at most this fraction of its timeout waiting for the functions that `run` has called. The consumer
+ * needs the remaining time to leave its group.
  */
 const finishTimeShare = 0.9;
 const batchRecordsDefault = 1_000;
 
-/** The latest records that a loop has received. These records are finished when the loop requests further records. */
+/** The latest records that a loop has received. They count as finished when the loop requests more records. */
 class UnfinishedRecords {
   readonly #fetcher: Fetcher;
   /**
@@ -144,13 +144,13 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   readonly #processors = new Map<RecordProcessor, Promise<void>>();
   readonly #unfinishedOfNext: UnfinishedRecords;
   /**
-   * The last records of loops that have ended. The consumer marks these records as finished when the program requests
-   * further records.
+   * Contains the last records of each loop that has ended. The consumer marks these records as finished when the
+   * program requests further records.
    */
   readonly #unfinished = new Set<UnfinishedRecords>();
   #starting: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
-  /** Aborts the start of the consumer if the program closes the consumer before the start has ended. */
+  /** Aborts the start of the consumer if the program closes the consumer while it is still starting. */
   readonly #ended = new AbortController();
 
   constructor(client: ClientContext, assignment: Assignment, fetcher: Fetcher) {
@@ -162,8 +162,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
 
   /**
    * Iterates over the records in a `for await` loop. A record is finished when the loop requests the next record. The
-   * loop ends when the consumer is closed or, with `until: 'end'`, after the last existing record. The loop throws an
-   * error if the consumer cannot continue. A later loop continues after the last record of the previous loop.
+   * loop ends when the consumer is closed. With `until: 'end'`, it also ends after the last existing record. The loop
+   * throws an error if the consumer cannot continue. A later loop continues after the last record of the previous loop.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<Item, undefined> {
     const unfinishedRecords = this.#startLoop();
@@ -185,8 +185,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     const unfinishedRecords = this.#startLoop();
     const { clock } = this.#client;
     /**
-     * Error that occurred when the batch already contained records. The program gets the batch first, and its next read
-     * throws the error.
+     * Stores an error that occurs after the batch has received its first record. The program gets the batch first, and
+     * its next read throws the error.
      */
     let failure: { readonly error: unknown } | undefined;
     const fill = (batch: ConsumedRecord[]): void => {
@@ -224,8 +224,9 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Returns the next record. Returns undefined at the timeout, when the consumer is closed, or, with `until: 'end'`,
-   * after the last existing record. The record is finished when the program requests the next record.
+   * Returns the next record. Returns undefined if the call times out or the consumer is closed. With `until: 'end'`, it
+   * also returns undefined after the last existing record. The record is finished when the program requests the next
+   * record.
    */
   async next(options: NextOptions = {}): Promise<Item | undefined> {
     this.#finishPrevious();
@@ -235,9 +236,9 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Calls the function for each record, until the consumer is closed or, with `until: 'end'`, has read the last
-   * existing record. A record is finished when the call of the function for this record has ended. If the function
-   * fails for a record, `run` fails with the same error, unless `retries` or `onFailed` is set.
+   * Calls the function for each record, until the consumer is closed. With `until: 'end'`, `run` also ends after the
+   * last existing record. A record is finished when its function call has ended. If the function fails for a record,
+   * `run` fails with the same error, unless `retries` or `onFailed` is set.
    */
   async run(handle: RecordFunction<Item>, options: RunOptions<Item> = {}): Promise<void> {
     await this.#start({});
@@ -253,8 +254,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Calls a function within the trace of a record. A loop needs `traced` to continue the traces of its records, while
-   * `run` continues them automatically.
+   * Calls a function within the trace of a record. In a loop, call `traced` to continue the trace of each record. `run`
+   * does this automatically.
    */
   async traced<Value>(record: Item, work: () => Value | Promise<Value>): Promise<Value> {
     const { telemetry } = this.#client;
@@ -262,8 +263,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Returns an offset for each partition: the program has finished all records before this offset. Another consumer can
-   * start at the returned offsets.
+   * Returns one offset for each partition. The program has finished all records before that offset. Another consumer
+   * can start at the returned offsets.
    */
   async positions(options: CallOptions = {}): Promise<readonly Position[]> {
     await this.#start(options);
@@ -327,10 +328,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     for (const partition of this.#find(names)) partition.resume();
   }
 
-  /**
-   * Closes the consumer within `timeoutMs`. A closed consumer does not call the function that the program has passed to
-   * `run`.
-   */
+  /** Closes the consumer within `timeoutMs`. After that, `run` no longer calls the program's function. */
   close(options: ConsumerCloseOptions = {}): Promise<void> {
     this.#closing ??= this.#close(options);
     return this.#closing;
@@ -366,7 +364,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
 
   /**
    * After this call, all records that the program has received count as finished. The consumer calls this method when
-   * the program requests further records, because the program has then processed all earlier records.
+   * the program requests more records. The request shows that the program has processed all earlier records.
    */
   #finishPrevious(): void {
     this.#unfinishedOfNext.finish();
@@ -376,8 +374,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Returns an iterator. `takeNow` returns a received value. If it returns undefined, the iterator waits for the value
-   * of `takeLater`. If this value is undefined too, the loop ends.
+   * Creates an iterator that first asks `takeNow` for a value that has already arrived. If there is none, the iterator
+   * waits for `takeLater`. If `takeLater` resolves to undefined, the loop ends.
    */
   #iteratorOf<Value>(
     unfinishedRecords: UnfinishedRecords,
@@ -428,8 +426,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Starts the consumer if it has not started yet. All callers wait for the same start, and the timeout or signal of
-   * one caller does not end the wait of the others. If no broker answers, the start fails after `outageMsMax`.
+   * Starts the consumer if it has not started yet. All callers wait for the same start. If one caller times out or is
+   * aborted, the other callers continue to wait. If no broker answers, the start fails after `outageMsMax`.
    */
   async #start(options: CallOptions): Promise<void> {
     if (this.#closing !== undefined) return;

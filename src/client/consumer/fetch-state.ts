@@ -1,6 +1,6 @@
 /**
- * The core that decides how a consumer reads one partition, with the guarantees R1 to R5 of README.md. The core has at
- * most one active subscription or query, and ignores the events of earlier subscriptions and queries.
+ * This core decides how a consumer reads one partition. It implements the guarantees R1 to R5 of README.md. The core
+ * has at most one active subscription or query, and ignores the events of earlier subscriptions and queries.
  */
 import { assert, assertUnreachable } from '../../base/assert.ts';
 import type { LeaderEpoch, Offset } from '../../base/positions.ts';
@@ -87,8 +87,8 @@ export type FetchFailure =
 /** Missing records with the offsets from `from` (inclusive) to `to` (exclusive). */
 export interface MissingRecords {
   /**
-   * `deleted`: retention or a request has deleted the records. `lost`: the log ends before these offsets, or contains
-   * other records at these offsets.
+   * `deleted` means that retention or a request has deleted the records. `lost` means that the log ends before their
+   * offsets, or contains other records there.
    */
   readonly reason: 'deleted' | 'lost';
   readonly from: Offset;
@@ -119,11 +119,11 @@ interface Outage {
 }
 
 /**
- * Time for which a new subscription must work before the core regards an outage as ended. If the subscription fails
- * within this time, the outage continues.
+ * Time for which a new subscription must work before an outage ends. If the subscription fails earlier, the outage
+ * continues.
  */
 const servedMsMin = 1_000;
-/** After a nearby replica has failed, the consumer reads from the leader for this time. */
+/** How long the consumer reads from the leader after a nearby replica has failed. */
 const nearestRetryMs = 30_000;
 
 const noOutage = { attempts: 0, error: undefined, isReported: false } as const;
@@ -140,7 +140,7 @@ export class PartitionFetchState {
    */
   #lastNumber = 0;
   #epoch: LeaderEpoch | undefined;
-  /** Leader epoch of the latest leader whose log the core has checked for lost records (R4). */
+  /** The latest leader epoch in which the core has checked the leader's log for lost records (R4). */
   #checkedEpoch: LeaderEpoch | undefined;
   #bufferedBytes = 0;
   #isFull = false;
@@ -248,8 +248,8 @@ export class PartitionFetchState {
     if (leader === undefined || this.#pendingQuery !== undefined) return;
     if (outage !== undefined && nowMs < outage.retryAtMs) return;
     if (this.#from.type !== 'offset') return this.#query({ type: 'place', spec: this.#from });
-    // R4: after a leader change, the core asks the new leader at which offset the leader epoch of the last received
-    // batch ends. If this offset is lower than the position of the consumer, an unclean election has removed records.
+    // R4: after a leader change, the core asks the new leader where the epoch of the last received batch ends. If the
+    // epoch ends before the position of the consumer, an unclean election has removed records.
     const { leaderEpoch } = leader;
     if (this.#epoch !== undefined && this.#epoch < leaderEpoch && this.#checkedEpoch !== leaderEpoch)
       return this.#query({ type: 'epoch-end', epoch: this.#epoch });
@@ -276,7 +276,7 @@ export class PartitionFetchState {
     );
     const from = this.#from.offset;
     if (result.type === 'epoch-end') {
-      // If a new leader was elected after this query, the core also sends a query to the new leader.
+      // If a new leader was elected after this query, the core must query the new leader too.
       this.#checkedEpoch = queriedEpoch;
       if (result.end !== undefined && result.end < from) this.#onLost(result.end, from, unread);
     } else if (from > result.end) this.#onLost(result.end, from, unread);

@@ -1,6 +1,6 @@
 /**
  * Fetches the records of all partitions of a consumer. The program gets up to `recordsPerTurn` records of one partition
- * before it gets records of the next partition. `PartitionFetcher` reads one partition and performs the effects of
+ * before the fetcher moves to the next partition. `PartitionFetcher` reads one partition and executes the effects of
  * `PartitionFetchState`.
  */
 import { assert, assertUnreachable } from '../../base/assert.ts';
@@ -46,13 +46,10 @@ export class Fetcher {
   #isClosed = false;
   readonly #partitions = new Map<string, PartitionFetcher>();
   readonly #streams = new Map<string, FetchStream>();
-  /** Partitions with records or an error for the program, in the order in which the program gets them. */
+  /** Partitions that have records or an error for the program. The program reads the partitions in this order. */
   readonly #readable = new Set<PartitionFetcher>();
   readonly #waiting = new Set<() => void>();
-  /**
-   * Partitions whose error the program has received. The fetcher continues to read these partitions when the program
-   * reads again.
-   */
+  /** Partitions that have reported an error to the program. They resume fetching at the program's next read. */
   readonly #reportedFailures = new Set<PartitionFetcher>();
   readonly #stopListening: () => void;
   #current: PartitionFetcher | undefined;
@@ -136,8 +133,8 @@ export class Fetcher {
   }
 
   /**
-   * Adds received records of the current partition to `records`, until `records` contains `recordsMax` records or the
-   * program has got `recordsPerTurn` records of this partition. Throws the same errors as `take`.
+   * Adds received records of the current partition to `records`. Stops when the list has the length `recordsMax`, or
+   * when the partition has reached its limit of `recordsPerTurn`. Throws the same errors as `take`.
    */
   takeMore(records: ConsumedRecord[], recordsMax: number): void {
     const partition = this.#current;
@@ -157,8 +154,8 @@ export class Fetcher {
   }
 
   /**
-   * The promise resolves when the program can read records or an error, when the consumer has returned its last record,
-   * or at the timeout.
+   * Waits until the program can read records or an error. The wait also ends when the consumer has returned its last
+   * record, and at the timeout.
    */
   waitReadable({ timeoutMs = Infinity, signal }: CallOptions): Promise<void> {
     return new Promise((resolve) => {
@@ -175,7 +172,7 @@ export class Fetcher {
     });
   }
 
-  /** Waits after `close` until the fetcher has no more records for the program. */
+  /** After `close`, waits until the fetcher has no more records for the program. */
   waitOver(): Promise<void> {
     return new Promise((resolve) => {
       this.#onOver = resolve;
@@ -184,7 +181,7 @@ export class Fetcher {
   }
 
   /**
-   * Ends the fetching of all partitions. With `keepsReceived`, the program can still read the records that were already
+   * Stops fetching from all partitions. With `keepsReceived`, the program can still read the records that were already
    * received.
    */
   close(keepsReceived: boolean): void {
@@ -289,22 +286,23 @@ export class PartitionFetcher {
   /** Offsets of the records that the program has read but not finished. */
   readonly unfinished = new UnfinishedOffsets();
   /**
-   * True if the partition belongs to another consumer now. This program must then process no more records of the
-   * partition.
+   * True if the partition belongs to another consumer now. In that case, this program must not process any more records
+   * of the partition.
    */
   isRevoked = false;
   readonly #fetcher: Fetcher;
   readonly #topic: TypedTopic;
   readonly #isOfGroup: boolean;
   /**
-   * True if the decoding of a key or value can fail. The fetcher then decodes each record before the program gets it.
+   * True if the decoding of a key or value can fail. In that case, the fetcher decodes each record before the program
+   * gets it.
    */
   readonly #decodesEarly: boolean;
   readonly #fetchState: PartitionFetchState;
   readonly #buffer: RecordBuffer;
   /**
-   * Unfinished records of `run`, in the order of their offsets. The program gets these records again before it gets the
-   * records in the buffer.
+   * Records that `run` has left unfinished, in offset order. The program gets them again, before the records in the
+   * buffer.
    */
   #returned: ConsumedRecord[] = [];
   #batchSource: BatchSource | undefined;
@@ -315,7 +313,8 @@ export class PartitionFetcher {
   #isPausedForRevocation = false;
   #finishedTo = 0;
   /**
-   * Offset at which reading ends. Undefined if the consumer reads without an end, or if this offset is not known yet.
+   * Offset at which reading ends. It is undefined if the consumer reads indefinitely, or if the offset is not known
+   * yet.
    */
   #end: Offset | undefined;
   #failure: { readonly error: unknown } | undefined;
@@ -333,7 +332,8 @@ export class PartitionFetcher {
   }
 
   /**
-   * Offset before which the program has finished all records; undefined if the first offset to read is not known yet.
+   * Offset before which the program has finished all records. It is undefined until the consumer knows where to start
+   * reading.
    */
   get position(): number | undefined {
     if (!this.#hasStartOffset) return this.unfinished.lowest;
@@ -443,8 +443,8 @@ export class PartitionFetcher {
   }
 
   /**
-   * Returns unfinished records to the buffer, so that the program reads these records again. The method ignores records
-   * that the program had read before it called `seek`.
+   * Puts unfinished records back into the buffer, so that the program reads them again. The method ignores records that
+   * the program had read before it called `seek`.
    */
   returnRecords(records: readonly ConsumedRecord[]): void {
     const unfinished = records.filter(({ offset: at }) => this.unfinished.has(at));
@@ -463,8 +463,8 @@ export class PartitionFetcher {
   }
 
   /**
-   * Returns true if the key and the value can be decoded. The method tries only fields for which `decode` can throw an
-   * error.
+   * Returns true if the key and the value can be decoded. The method checks a field only if its `decode` function can
+   * throw an error.
    */
   #isDecodable(record: ConsumedRecord): boolean {
     const { key, value } = this.#topic;
@@ -544,8 +544,7 @@ export class PartitionFetcher {
   }
 
   /**
-   * Reports missing records. If the callback `onMissing` of the program throws an error, the next read throws this
-   * error.
+   * Reports missing records. If the program's `onMissing` callback throws an error, the next read throws this error.
    */
   #onMissed(missing: MissingRecords): void {
     try {
@@ -607,7 +606,7 @@ export class PartitionFetcher {
     switch (query.type) {
       case 'place': {
         const found = await findOffset(client, this.place, query.spec, time);
-        // If no record has this timestamp or a later timestamp, reading starts at the end.
+        // If no record has this timestamp or a later one, reading starts at the end.
         const place = found.offset ?? (await findOffset(client, this.place, { type: 'latest' }, time)).offset;
         return { type: 'place', offset: place ?? offset(0) };
       }
@@ -615,8 +614,8 @@ export class PartitionFetcher {
         return { type: 'epoch-end', end: (await findEpochEnd(client, this.place, query.epoch, time)).end };
       case 'range': {
         const start = await findOffset(client, this.place, { type: 'earliest' }, time);
-        // This query requests the high watermark (`read-uncommitted`) instead of the last stable offset, because the
-        // position of the consumer can be above the last stable offset.
+        // The position of the consumer can be above the last stable offset. So this query requests the high watermark
+        // (`read-uncommitted`).
         const end = await findOffset(client, this.place, { type: 'latest' }, time, 'read-uncommitted');
         return { type: 'range', start: start.offset ?? offset(0), end: end.offset ?? offset(0) };
       }

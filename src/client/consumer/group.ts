@@ -1,7 +1,7 @@
 /**
- * The assignment of a consumer in a group. The consumer sends heartbeats while the program works on records, as long as
- * the event loop runs. The consumer releases a revoked partition only when the program has finished the records of this
- * partition and their offsets are committed. A rebalance therefore skips no record.
+ * The assignment of a consumer in a group. The consumer sends heartbeats even while the program works on records,
+ * unless the event loop is blocked. Before the consumer releases a revoked partition, it waits until the program has
+ * finished the records, and commits their offsets. A rebalance therefore skips no record.
  */
 import { assert, InvariantError } from '../../base/assert.ts';
 import {
@@ -60,8 +60,8 @@ class CoordinatorClient {
   heartbeat(state: HeartbeatState, options: CallOptions): Promise<groupApi.GroupHeartbeatResponse> {
     const request = { group: this.#group, memberId: this.#memberId, ...state };
     const codecs = [groupApi.heartbeatRequestCodec, groupApi.heartbeatResponseCodec] as const;
-    // The client treats a heartbeat like a read, and can repeat it at any time, because each heartbeat contains the
-    // complete state of the member.
+    // Each heartbeat contains the complete state of the member. So the client can repeat a heartbeat at any time, like
+    // a read.
     return this.#call({ method: 'GroupHeartbeat', request, codecs, waitMs: state.waitMs, effect: 'read' }, options);
   }
 
@@ -119,9 +119,9 @@ interface MembershipChange {
 
 /**
  * The core of a group member. Each heartbeat contains all partitions that the member owns. Each reply contains all
- * partitions that the member may own. A lost reply therefore only delays a change of the assignment. If a member gets
- * no reply for one session timeout, it owns no partitions any more, because the group may have assigned them to other
- * members.
+ * partitions that the member may own. A lost reply therefore only delays a change of the assignment. If no reply
+ * arrives within the session timeout, the member gives up all its partitions. The group may already have assigned them
+ * to other members.
  */
 export class GroupMembership {
   readonly #sessionMs: number;
@@ -141,7 +141,7 @@ export class GroupMembership {
 
   /**
    * Returns true if the member owns the partition, and false after the group has revoked it. The method compares
-   * objects, because each assignment of a partition has its own `place` object.
+   * objects, because a partition gets a new `place` object each time it is assigned.
    */
   isOwned(place: TopicPartition): boolean {
     return this.#isCurrent(place) && !this.#revoking.has(partitionKey(place));
@@ -202,7 +202,7 @@ export class GroupMembership {
     return this.#epoch > 0 && nowMs - this.#lastHeartbeatMs > this.#sessionMs;
   }
 
-  /** Time until the session expires if no further reply arrives. Infinity if the consumer is not a member. */
+  /** Time until the session expires if no further reply arrives. Returns Infinity if the consumer is not a member. */
   sessionRemainingMs(nowMs: number): number {
     return this.#epoch > 0 ? Math.max(0, this.#lastHeartbeatMs + this.#sessionMs - nowMs) : Infinity;
   }
@@ -234,22 +234,20 @@ interface GroupAssignmentOptions {
   readonly fetcher: Fetcher;
 }
 
-/** Maximum time for which the group waits until a member releases a revoked partition. */
+/** Maximum time that the group waits for a member to release a revoked partition. */
 const revocationMs = 60_000;
 /**
- * Maximum time for which the member waits until the program has finished the records of a revoked partition. After this
- * time, another consumer gets the partition, and processes the unfinished records again.
+ * Maximum time that the member waits for the program to finish the records of a revoked partition. After this time,
+ * another consumer gets the partition, and processes the unfinished records again.
  */
 const finishMsMax = 45_000;
 const checkIntervalMs = 10;
 /**
- * Delay before the member requests committed offsets again. The coordinator does not return the offset of a partition
- * while an open transaction contains a new offset for this partition.
+ * Delay before the member requests committed offsets again. The coordinator returns no offset for a partition while an
+ * open transaction is changing that offset.
  */
 const unstableRetryMs = 100;
-/**
- * Maximum time to leave the group. If the coordinator has failed, this time is long enough to find the new coordinator.
- */
+/** Timeout for leaving the group. It is long enough to find the new coordinator if the old one has failed. */
 const leaveMsMax = 4_000;
 /** Interval of the check that detects a blocked event loop. */
 const eventLoopCheckMs = 500;
@@ -264,8 +262,8 @@ export class GroupAssignment implements Assignment {
   readonly #membership: GroupMembership;
   readonly #committed = new Map<string, number>();
   /**
-   * Number of partitions of each topic at the start of the consumer. If a partition is added later, the consumer reads
-   * this partition from its first record.
+   * The partition count of each topic when the consumer started. If a partition is added later, the consumer reads this
+   * partition from its first record.
    */
   readonly #partitionsAtStart = new Map<TopicId, number>();
   readonly #ended = new AbortController();
@@ -363,15 +361,15 @@ export class GroupAssignment implements Assignment {
       const startedMs = this.#clock.monotonicMs();
       const hasChanged = await this.#tryHeartbeat();
       const restMs = startedMs + this.#heartbeatMs - this.#clock.monotonicMs();
-      // If too many heartbeats already wait for a reply, the coordinator replies at once. The member then waits before
-      // its next heartbeat.
+      // The coordinator replies at once if it is already delaying too many heartbeats. In that case, the member waits
+      // before its next heartbeat.
       if (!hasChanged && restMs > this.#heartbeatMs / 2) await this.#pause(restMs);
     }
   }
 
   async #tryHeartbeat(): Promise<boolean> {
-    // The member stops waiting for the response when its session expires, because other members can get its partitions
-    // from then on.
+    // The member waits for the response only until its session expires. After that, other members can get its
+    // partitions.
     const sessionMs = this.#membership.sessionRemainingMs(this.#clock.monotonicMs());
     const timeoutMs = Math.min(this.#group.sessionMs / 2, sessionMs + 1);
     try {
@@ -386,8 +384,8 @@ export class GroupAssignment implements Assignment {
   }
 
   /**
-   * Returns true if the member must send the next heartbeat at once, because its assignment or epoch has changed, or
-   * because the coordinator did not answer the previous heartbeat.
+   * Returns true if the member must send the next heartbeat at once. This is necessary if its assignment or epoch has
+   * changed, or if the coordinator did not answer the previous heartbeat.
    */
   async #heartbeat(options: CallOptions): Promise<boolean> {
     const sentMs = this.#clock.monotonicMs();
@@ -396,7 +394,7 @@ export class GroupAssignment implements Assignment {
     // The coordinator needs the instance id in each heartbeat. If two programs use the same instance id, the
     // coordinator rejects the heartbeats of the program that joined the group first.
     const member = epoch === 0 || this.#group.instanceId !== undefined ? this.#consumerSpec() : undefined;
-    // If the last heartbeat had no answer, the session will soon expire, so the coordinator must not delay its reply.
+    // After an unanswered heartbeat, the session will soon expire. So the coordinator must not delay its next reply.
     const wasAnswered = this.#hasCoordinator;
     const waitMs = isSettled && wasAnswered ? this.#heartbeatMs : 0;
     this.#hasCoordinator = false;
@@ -419,8 +417,8 @@ export class GroupAssignment implements Assignment {
     const offsets = await this.#committedOffsets();
     const committed = new Map(offsets.map((one) => [partitionKey(one), one.offset]));
     const unstable = new Set(offsets.filter(({ isUnstable }) => isUnstable).map(partitionKey));
-    // While the client fetched the offsets, the group may have revoked some of these partitions. The consumer must not
-    // read the revoked partitions.
+    // While the client was fetching the offsets, the group may have revoked some of these partitions. The consumer must
+    // not read the revoked partitions.
     const owned = this.#ended.signal.aborted ? [] : places.filter((place) => this.#membership.isOwned(place));
     const ready = owned.filter((place) => !unstable.has(partitionKey(place)));
     const added = ready.map((place) => this.#startOf(place, committed));
@@ -465,7 +463,7 @@ export class GroupAssignment implements Assignment {
     for (const place of places) this.#fetcher.find(place)?.pauseForRevocation();
     const endMs = this.#clock.monotonicMs() + finishMsMax;
     // While this method waits, the group may assign some of these partitions to this member again. The method must not
-    // release such partitions.
+    // release a partition that was assigned again.
     const leaving = (): readonly TopicPartition[] =>
       this.#ended.signal.aborted ? [] : places.filter((place) => this.#membership.isLeaving(place));
     const isBusy = (): boolean => leaving().some((place) => this.#fetcher.find(place)?.unfinished.lowest !== undefined);
@@ -550,7 +548,7 @@ export class GroupAssignment implements Assignment {
 
   /**
    * Waits for `pauseMs`. The wait ends early if the consumer has released partitions, so that the next heartbeat
-   * reports the release to the group at once.
+   * reports them at once.
    */
   #pause(pauseMs: number): Promise<void> {
     const endMs = this.#clock.monotonicMs() + pauseMs;
@@ -565,8 +563,8 @@ export class GroupAssignment implements Assignment {
   }
 
   /**
-   * Ends the membership after an error, for example in a callback of the program. The next read of the program throws
-   * this error.
+   * Ends the membership after an error, for example in a callback of the program. The program gets this error from its
+   * next read.
    */
   #fail(problem: unknown): void {
     if (this.#ended.signal.aborted) return;

@@ -25,7 +25,7 @@ export interface WrittenPlace {
 type Entry<Key, Value> = readonly [key: Key, value: Value];
 
 /**
- * A map with the latest value of each key of a topic. If the client can no longer update the map, all reads throw an
+ * A map with the latest value of each key of a topic. If the client can no longer update the map, every read throws an
  * error instead of returning old values.
  */
 export class MaterializedTopic<Key = unknown, Value = unknown, LookupKey = Key>
@@ -33,7 +33,7 @@ export class MaterializedTopic<Key = unknown, Value = unknown, LookupKey = Key>
 {
   readonly #context: MaterializedTopicContext;
   readonly #topic: TypedTopic<Key, Value, LookupKey>;
-  /** The latest record of each key. `nameOf` converts the key of a record to the key in this map. */
+  /** The latest record of each key. `nameOf` converts a record key to a string for this map. */
   readonly #entries = new Map<string, Entry<Key, Value>>();
   /** For each partition, the offset after the last record that `#apply` has processed. */
   readonly #next = new Map<number, number>();
@@ -141,8 +141,8 @@ export class MaterializedTopic<Key = unknown, Value = unknown, LookupKey = Key>
     for (const record of records) {
       const { partition, offset, keyBytes, isValueNull } = record;
       const name = nameOf(keyBytes);
-      // The map contains its entries in the order in which they were last written. The old entry is therefore deleted,
-      // and the new entry is added at the end.
+      // The entries must be ordered by their last write. Deleting the old entry puts the new entry at the end of the
+      // map.
       this.#entries.delete(name);
       if (!isValueNull) this.#entries.set(name, this.#entryOf(record));
       this.#next.set(partition, offset + 1);

@@ -22,13 +22,13 @@ interface GroupOptions {
    */
   readonly instanceId?: string;
   /**
-   * After this time without a heartbeat, the group assigns the partitions of the consumer to other consumers. Default:
-   * 10 s.
+   * Session timeout. If no heartbeat arrives in time, the group assigns the consumer's partitions to other consumers.
+   * Default: 10 s.
    */
   readonly sessionMs?: number;
   /**
-   * Time between two automatic commits. Default: 5 s. With `false`, the consumer commits only at `commit()`, before it
-   * loses partitions, and when the program closes it.
+   * Time between two automatic commits. Default: 5 s. With `false`, the consumer commits in only three cases: when the
+   * program calls `commit()`, before the consumer loses partitions, and when the consumer is closed.
    */
   readonly commitEveryMs?: number | false;
   /**
@@ -36,7 +36,7 @@ interface GroupOptions {
    * the strategy of the member that joined last. A member without this option does not change the strategy.
    */
   readonly assignor?: AssignorName;
-  /** The consumer calls this function after it has got new partitions. */
+  /** The consumer calls this function after it has received new partitions. */
   readonly onAssigned?: (partitions: readonly PartitionName[]) => void;
   /**
    * The consumer calls this function before its partitions go to other consumers. The consumer commits the finished
@@ -45,8 +45,9 @@ interface GroupOptions {
   readonly onRevoked?: (partitions: readonly PartitionName[]) => void | Promise<void>;
   /**
    * The consumer calls this function for partitions that it has lost unexpectedly. After `sessionMs` without
-   * heartbeats, other consumers can get these partitions, and the group then rejects commits of this consumer for them.
-   * After a failed transaction, the consumer soon gets the partitions back.
+   * heartbeats, the group can reassign the partitions. After the reassignment, the group rejects this consumer's
+   * commits for these partitions. If the consumer lost the partitions because a transaction failed, it soon gets them
+   * back.
    */
   readonly onLost?: (partitions: readonly PartitionName[]) => void;
 }
@@ -94,31 +95,30 @@ export interface ConsumerOptions<Topic extends string | TypedTopic = string | Ty
   /** Partitions to read. Default: all partitions of the topics. */
   readonly partitions?: readonly PartitionName[];
   /**
-   * Position at which reading starts: the first record, the next new record, or the first record with a given timestamp
-   * or a later timestamp. Default: `earliest`. A consumer of a group uses `from` only for partitions without a
-   * committed offset.
+   * Position at which reading starts: the first record, the next new record, or the first record at or after a given
+   * timestamp. Default: `earliest`. A consumer of a group uses `from` only for partitions without a committed offset.
    */
   readonly from?: LogBoundary | Date;
   /**
-   * Offsets at which reading starts, such as the result of `positions()` of another consumer. The consumer ignores
-   * `from` for the partitions in this list.
+   * Offsets at which reading starts, for example the offsets that another consumer has returned from `positions()`. The
+   * consumer ignores `from` for the partitions in this list.
    */
   readonly positions?: readonly Position[];
-  /** With the value `end`, the consumer reads only the existing records, and its loops then end. */
+  /** If set to `end`, the consumer reads only the existing records. After that, its loops end. */
   readonly until?: 'end';
   /**
-   * Reaction to records that were deleted or lost before the consumer read them: fail with an error, skip the records,
-   * or call a function and skip the records. Default: `fail`.
+   * Decides what happens if records were deleted or lost before the consumer read them. The consumer can fail with an
+   * error, skip the records, or call a function and skip the records. Default: `fail`.
    */
   readonly onMissing?: 'fail' | 'skip' | ((problem: OdradekError) => void);
   /**
-   * Reaction to a damaged record, and to a record whose key or value does not have the type that the topic defines:
-   * fail with an error, skip the record, or call a function and skip the record. Default: `fail`.
+   * Decides what happens if a record is damaged, or if its key or value does not match the type that the topic defines.
+   * The consumer can fail with an error, skip the record, or call a function and skip the record. Default: `fail`.
    */
   readonly onUndecodable?: 'fail' | 'skip' | ((problem: OdradekError) => void);
-  /** Maximum size of the received records that the program has not read. Default: 32 MiB. */
+  /** Maximum total size of the records that are received but not yet read. Default: 32 MiB. */
   readonly bufferBytes?: number;
-  /** Time after which reading fails if no broker serves a partition. Default: 2 minutes. */
+  /** How long a partition may be unavailable before reading fails. Default: 2 minutes. */
   readonly outageMsMax?: number;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The received records of one partition that the program has not read, and the offsets of records that the program has
- * read but not finished.
+ * Buffers the received records of one partition until the program reads them. Also tracks the offsets of records that
+ * the program has read but not finished.
  */
 import { assert } from '../../base/assert.ts';
 import { offset, type Offset } from '../../base/positions.ts';
@@ -11,7 +11,7 @@ import { decompressRecords } from '../../record/decompress.ts';
 import { BatchHeader } from '../../record/header.ts';
 import type { FetchResult } from '../../wire/api/log-values.ts';
 
-/** `UnfinishedOffsets` keeps at most this number of offsets that it no longer needs. */
+/** Maximum number of unused entries at the start of the list in `UnfinishedOffsets`. */
 const finishedOffsetsMax = 1_024;
 
 /**
@@ -57,7 +57,7 @@ export class UnfinishedOffsets {
     this.#finished.clear();
   }
 
-  /** Inserts the offset of a record that the program reads again after records with higher offsets. */
+  /** Inserts an offset out of order. This happens when the program reads an earlier record again. */
   #addAgain(offset: number, lowest: number): void {
     if (this.#finished.delete(offset)) return;
     this.#lowest = Math.min(offset, lowest);
@@ -85,9 +85,9 @@ const messagesMax = 2 ** 30;
 const messageOverheadBytes = 256;
 
 /**
- * The received records of one partition that the program has not read. The buffer verifies the checksum of a batch only
- * when the program reads the first record of the batch. The buffer reports unreadable records as a range of offsets,
- * and continues after this range.
+ * Holds the received records of one partition until the program reads them. The buffer verifies the checksum of a batch
+ * only when the program reads the first record of the batch. The buffer reports unreadable records as a range of
+ * offsets, and continues after this range.
  */
 export class RecordBuffer {
   /** Called with the size of a message when all its records were read or dropped. */
@@ -112,10 +112,7 @@ export class RecordBuffer {
     return this.#current !== undefined || this.#waiting.length > 0;
   }
 
-  /**
-   * Drops all buffered records. After this call, the buffer returns only records with the offset `next` or a later
-   * offset.
-   */
+  /** Drops all buffered records. After this call, the buffer returns only records at or after the offset `next`. */
   restartAt(next: Offset): void {
     this.#cursor = undefined;
     this.#problem = undefined;
@@ -131,8 +128,8 @@ export class RecordBuffer {
   }
 
   /**
-   * Returns a cursor at the next record. If the result is undefined, the caller must also call `takeProblem`: the
-   * buffer may have skipped unreadable records, and may contain more records after them.
+   * Returns a cursor at the next record. If the result is undefined, the caller must also call `takeProblem`. The
+   * buffer may have skipped unreadable records, and more records may follow.
    */
   takeNext(): RecordCursor | undefined {
     for (;;) {
@@ -141,8 +138,8 @@ export class RecordBuffer {
       while (cursor.next()) {
         const at = cursor.offset;
         if (at < this.#next) continue;
-        // The cursor has already checked the offset. The function `offset`, which converts a number to an `Offset`,
-        // would check the offset again.
+        // The cursor has already checked the offset. The cast avoids a second check in the conversion function
+        // `offset`.
         this.#next = (at + 1) as Offset;
         return cursor;
       }

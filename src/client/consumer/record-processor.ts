@@ -1,6 +1,6 @@
 /**
- * Calls a function of the program for each record: `OrderedScheduler` decides when the processing of a record can
- * start, and `RecordProcessor` takes the records, calls the function, and retries failed calls.
+ * Calls a function of the program for each record. `OrderedScheduler` decides when the processing of a record can
+ * start. `RecordProcessor` takes the records, calls the function, and retries failed calls.
  */
 import { assert } from '../../base/assert.ts';
 import { Deadline } from '../deadline.ts';
@@ -87,9 +87,9 @@ export interface RunOptions<Record = ConsumedRecord> {
   /** Delay before the first retry. The delay doubles with each retry. Default: 100 ms. */
   readonly retryPauseMs?: number;
   /**
-   * The consumer calls this function for a record whose last attempt has failed, for example to send the record to
-   * another topic. The failed record counts as finished after this callback has ended. Without this callback, `run`
-   * fails, and a later read returns the failed record again.
+   * The consumer calls this function when the last attempt to process a record has failed. The function can, for
+   * example, send the record to another topic. The failed record counts as finished after this callback has ended.
+   * Without this callback, `run` fails, and a later read returns the failed record again.
    */
   readonly onFailed?: (record: Record, error: unknown) => void | Promise<void>;
   /** Signal that ends `run`. The consumer finishes the records in progress first. */
@@ -98,8 +98,8 @@ export interface RunOptions<Record = ConsumedRecord> {
 
 export interface RunContext {
   /**
-   * The signal aborts when the result of the function is no longer needed, because `run` was aborted or the consumer
-   * must close now.
+   * The signal fires when `run` is aborted or the consumer must close at once. The result of the function is no longer
+   * needed.
    */
   readonly signal: AbortSignal;
   /** Number of the attempt to process this record, starting at 1. */
@@ -125,7 +125,7 @@ export class RecordProcessor {
   readonly #recordFunction: RecordFunction;
   readonly #options: Required<Pick<RunOptions, 'orderBy' | 'retries' | 'retryPauseMs'>> & RunOptions;
   readonly #stopping = new AbortController();
-  /** Expires when `stop` is called, so that a delay before a retry also ends. */
+  /** Expires when `stop` is called, so that `stop` also ends the wait before a retry. */
   readonly #time: Deadline;
   readonly #aborted = new AbortController();
   /** Records that are not finished, in the order in which the processor took them. */
@@ -151,17 +151,14 @@ export class RecordProcessor {
     this.#scheduler = new OrderedScheduler(concurrency);
   }
 
-  /**
-   * After this call, `run` calls the function for no further records, and ends when the records in progress are
-   * finished.
-   */
+  /** Tells `run` not to process new records. `run` ends when the records in progress are finished. */
   stop(): void {
     this.#stopping.abort();
     this.#scheduler.drop();
     this.#onFinished?.();
   }
 
-  /** Stops `run`, and also aborts the signal that the functions in progress have received. */
+  /** Stops `run`, and also aborts the signal that was passed to the running functions. */
   abort(): void {
     this.#aborted.abort();
     this.stop();
@@ -253,7 +250,7 @@ export class RecordProcessor {
     this.#unfinished.delete(item);
   }
 
-  /** Returns the unfinished records to their partitions, so that the program reads these records again. */
+  /** Puts the unfinished records back into their partitions, so that the program reads them again. */
   #returnUnfinished(): void {
     const items = [...this.#unfinished];
     for (const partition of new Set(items.map((item) => item.partition)))

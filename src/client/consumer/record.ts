@@ -68,8 +68,8 @@ export class ConsumedRecord<Key = unknown, Value = unknown> {
   }
 
   /**
-   * Returns true if the consumer read the record during the assignment to which `place` belongs. If a partition is
-   * assigned again, it gets a new `place` object.
+   * Returns true if the consumer read the record under the assignment that `place` identifies. A partition gets a new
+   * `place` object each time it is assigned.
    */
   isFrom(place: TopicPartition): boolean {
     return this.#source.place === place;

@@ -34,7 +34,7 @@ interface ProducerIdentity {
 export class BatchWriter {
   readonly #client: ClientContext;
   readonly #streams = new Map<string, ProduceStream>();
-  /** Attempts to send a batch that have not ended yet. */
+  /** The attempts to send a batch that have no outcome yet. */
   readonly #sends = new Set<Promise<AttemptOutcome>>();
   #producer: ProducerIdentity | undefined;
   #needsNewestId = false;
@@ -55,8 +55,8 @@ export class BatchWriter {
         sequences.set(partitionKey(place), (baseSequence + header.recordCount) % sequenceCount);
         return;
       } catch (error) {
-        // If the outcome is unknown, a delayed request may still deliver this batch. The partition
-        // then rejects the batch, because the writer continues with the next epoch.
+        // If the outcome is unknown, a delayed request may still deliver this batch. The writer continues with the next
+        // epoch, so that the partition rejects the delayed batch.
         this.#producer = epoch < producerEpochMax ? { id, epoch: epoch + 1, sequences: new Map() } : undefined;
         // After a sequence error, the writer needs a new producer id: the partition has evicted this producer, or has
         // lost its earlier batches.
@@ -103,7 +103,7 @@ export class BatchWriter {
       metadata.onLeaderHint(place, outcome.type === 'refused' ? outcome.problem.leader : undefined);
       return refused(errorOfAttempt(outcome, place));
     };
-    // The partition detects duplicates, so the writer also repeats a batch that a leader may already have written.
+    // The partition detects duplicates, so the writer retries a batch even if a leader may already have written it.
     const isRetriable = ({ retriable, mayHaveHappened }: OdradekError): boolean => retriable || mayHaveHappened;
     return caller.repeat({ attempt, isRetriable, nodeCount: () => 1 }, time);
   }

@@ -14,8 +14,8 @@ import type { ClosedBatch, SequenceStamp } from './delivery.ts';
 export class WrittenRecord {
   readonly partition: number;
   /**
-   * The offset is undefined with `acks: 'none'`. The offset is also undefined if a retried batch was already written
-   * and the broker no longer knows the offset of the batch.
+   * The offset is undefined with `acks: 'none'`. It is also undefined for a duplicate batch if the broker no longer
+   * knows the offset of the original.
    */
   readonly offset: number | undefined;
 
@@ -38,8 +38,8 @@ interface GroupRun {
 type Resolve = (written: WrittenRecord | Promise<WrittenRecord>) => void;
 
 /**
- * The function that resolves the promise that was created last. All promises use the executor `storeResolve`, because
- * a separate closure for each promise would cost memory.
+ * The `resolve` function of the most recently created promise. All promises use the executor `storeResolve`, because a
+ * separate closure for each promise would cost memory.
  */
 let latestResolve: Resolve;
 const storeResolve = (resolve: Resolve): void => {
@@ -69,8 +69,7 @@ export class ProducerBatch implements ClosedBatch {
   }
 
   /**
-   * True if the batch was sent only once. If it was sent several times, the network may still use the bytes of the
-   * encoder.
+   * True if the batch was sent only once. After several attempts, the network may still use the bytes of the encoder.
    */
   get mayReuseEncoder(): boolean {
     return this.#timesSent === 1;
@@ -84,8 +83,8 @@ export class ProducerBatch implements ClosedBatch {
   }
 
   /**
-   * Assigns the latest record of this batch to `group`, which is a `sendMany` call or a stream. Returns the number of
-   * records in the batch.
+   * Assigns the latest record of this batch to `group`, which represents a `sendMany` call or a stream. Returns the
+   * number of records in the batch.
    */
   assignLatestTo(group: SendManyProgress): number {
     const end = this.encoder.recordCount;
@@ -100,8 +99,8 @@ export class ProducerBatch implements ClosedBatch {
   }
 
   /**
-   * Returns the encoded batch with the producer id, the epoch and the sequence number in `stamp`. If one of them has
-   * changed since the last attempt, the method copies the batch, because the network may still use the old bytes.
+   * Returns the encoded batch with the producer id, the epoch and the sequence number in `stamp`. If the stamp has
+   * changed since the last attempt, the method copies the batch. The network may still be using the old bytes.
    */
   bytesWith(stamp: SequenceStamp): Uint8Array {
     const before = this.#stamp;
@@ -140,9 +139,10 @@ export class ProducerBatch implements ClosedBatch {
   }
 
   /**
-   * Removes all references from the batch to the promises of its callers. A batch soon belongs to the old generation of
-   * the heap. If the batch still referred to the promises, the garbage collector would have to copy all of them.
-   * Without this method, a program that awaits each record needed half of its processor time for the garbage collector.
+   * Removes all references from the batch to the promises of its callers. The garbage collector soon moves a batch to
+   * the old generation of the heap. If the batch still referred to the promises, the garbage collector would have to
+   * copy all of them. Without this method, garbage collection took half of the CPU time in a program that awaits each
+   * record.
    */
   #removeCallers() {
     const removed = { resolves: this.#resolves, positions: this.#positions, runs: this.#groupRuns };
@@ -203,8 +203,8 @@ export class SendManyProgress {
   }
 
   /**
-   * Adds the latest record of `batch`. If this record is the only record in the batch, the method returns the partition
-   * of the batch. Otherwise, the method returns undefined.
+   * Adds the latest record of `batch`. If it is the only record in the batch, the method returns the partition.
+   * Otherwise, it returns undefined.
    */
   add(batch: ProducerBatch): number | undefined {
     this.#added += 1;

@@ -1,5 +1,5 @@
 /**
- * The objects of a producer that all of its partitions share: memory, streams to brokers, encoders, the producer id,
+ * The objects that are shared by all partitions of a producer: memory, streams to brokers, encoders, the producer id,
  * timers, and the delivery of results to the program.
  */
 import { assert } from '../../base/assert.ts';
@@ -17,8 +17,8 @@ import type { ProducerSettings } from './options.ts';
 import { ProduceStream } from './stream.ts';
 
 /**
- * `sendMany` and streams wait while more than this share of the memory is used. The rest of the memory is reserved for
- * `send`, which cannot wait and fails when the memory is full.
+ * `sendMany` and streams wait while more than this fraction of the memory is used. The rest of the memory is reserved
+ * for `send`, which cannot wait and fails when the memory is full.
  */
 const queuedShare = 3 / 4;
 
@@ -34,7 +34,10 @@ export class ProducerMemory {
     this.#bytesMax = bytesMax;
   }
 
-  /** True if `send` can add a record of any size. The used memory can therefore exceed its limit by one record. */
+  /**
+   * True if `send` can add a record of any size. Because the size is not checked, the memory in use can exceed its
+   * limit by one record.
+   */
   get hasRoom(): boolean {
     return this.#bytes < this.#bytesMax;
   }
@@ -72,8 +75,8 @@ export class ProducerMemory {
 }
 
 /**
- * Maximum size of the records whose results the program gets in one turn of the event loop. Further results wait for
- * the next turn.
+ * Limits how many results of `send` the producer delivers in one turn of the event loop. The limit is the total size of
+ * their records. Further results wait for the next turn.
  */
 const notifiedPerTurnBytesMax = 256 * 1024;
 /** Maximum delay of a result. After this time, the limit `notifiedPerTurnBytesMax` does not apply to the result. */
@@ -86,8 +89,8 @@ interface PendingResult {
 
 /**
  * Limits the results that the program gets in one turn of the event loop. A program usually sends a new record when it
- * gets a result. The client sends the new records only at the end of the turn. With too many results in one turn, the
- * broker would therefore be idle while the program adds new records.
+ * gets a result. But the client transmits the new records only at the end of the turn. So with too many results in one
+ * turn, the broker would be idle while the program adds new records.
  */
 export class ResultNotifier {
   readonly #clock: Pick<Clock, 'callSoon' | 'monotonicMs'>;
@@ -103,7 +106,7 @@ export class ResultNotifier {
     });
   }
 
-  /** The program gets the results in the order of the calls of `add`. */
+  /** The program gets the results in the order in which they were added. */
   add({ bytes, notify }: PendingResult): void {
     this.#pending.push({ bytes, notify, latestMs: this.#clock.monotonicMs() + notifyDelayMsMax });
     if (this.#pending.length === 1) this.#notifySome();
@@ -132,8 +135,8 @@ export class ResultNotifier {
 const initProducer = {
   method: 'odradek.v1.LogService/InitProducer',
   codecs: [initProducerRequestCodec, initProducerResponseCodec],
-  // The client may repeat this request after a lost reply. The producer id in the lost reply then remains unused, but
-  // the cluster has enough producer ids.
+  // The client may repeat this request after a lost reply. The producer id in the lost reply is wasted, but the cluster
+  // has enough producer ids.
   effect: 'repeatable',
   purpose: 'get a producer id',
 } as const;
@@ -156,9 +159,9 @@ export async function requestProducerId(
 }
 
 /**
- * Share of `batchBytes` at which a new batch is full, if the producer has 0, 1 or 2 other unsettled batches. If all
- * awaited records were in one large batch, the program would be idle while the broker writes the batch, and the broker
- * would be idle while the program creates the next records.
+ * Size limits of a new batch, as fractions of `batchBytes`. The number of other unsettled batches selects the limit.
+ * With only one large batch, the program would be idle while the broker writes it. Then the broker would be idle while
+ * the program creates the next records.
  */
 const fullShares = [1 / 4, 1 / 4, 1 / 2] as const;
 /** Maximum number of unused encoders that the producer keeps. Each encoder keeps the memory of its largest batch. */
@@ -185,7 +188,10 @@ export class ProducerContext {
   /** Partitions for which the producer has opened a batch in this turn of the event loop. */
   #openedBatches: ActivePartition[] = [];
   readonly #endTurnSoon: () => void;
-  /** Batches that are not acknowledged yet. The value of an entry is a number that increases with each new batch. */
+  /**
+   * Batches that are not acknowledged yet. The map stores a number for each batch, and later batches have higher
+   * numbers.
+   */
   readonly #unsettled = new Map<ProducerBatch, number>();
   readonly #settledListeners = new Set<() => void>();
   #lastBatchNumber = 0;
@@ -253,7 +259,7 @@ export class ProducerContext {
 
   /**
    * Passes the producer id to a partition. All partitions of a producer use the same id. `oldId` is an id that the
-   * partition has rejected. If the producer still uses this id, it first requests a new id.
+   * partition has rejected. If the producer still uses `oldId`, it first requests a new id.
    */
   requestProducerId(partition: ActivePartition, oldId?: number): void {
     if (oldId !== undefined && oldId === this.#latestId) this.#producerId = undefined;
@@ -289,7 +295,7 @@ export class ProducerContext {
     else if (partition.wakeAtMs < this.#timerAtMs) this.#setTimer(partition.wakeAtMs);
   }
 
-  /** Sends all records without a linger time, and waits until all batches are acknowledged or have failed. */
+  /** Sends all records without waiting for `lingerMs`, and waits until all batches are acknowledged or have failed. */
   flush(time: Deadline): Promise<true> {
     const latest = this.#lastBatchNumber;
     for (const partition of this.#active) partition.step({ type: 'flush' });
@@ -324,7 +330,8 @@ export class ProducerContext {
   }
 
   /**
-   * Requests a producer id until the cluster returns an id. Returns undefined if the program closes the producer first.
+   * Requests a producer id, and retries until the cluster returns one. Returns undefined if the program closes the
+   * producer first.
    */
   async #initProducer(newest: boolean): Promise<number | undefined> {
     const { clock, eventLog, random } = this.client;

@@ -1,5 +1,5 @@
 /**
- * The core that delivers the batches of one producer to one partition, with the guarantees C1 to C5 of README.md.
+ * This core delivers the batches of one producer to one partition. It implements the guarantees C1 to C5 of README.md.
  * Several batches can be in flight, because the broker checks the order of their sequence numbers. If the core does not
  * know the next sequence number, it starts a new producer epoch. The broker then rejects delayed copies of batches with
  * the old epoch.
@@ -10,7 +10,10 @@ import type { Status } from '../../base/status.ts';
 import type { PartitionError } from '../../wire/api/log-values.ts';
 import type { PartitionLeader } from '../cluster-view.ts';
 
-/** A batch that accepts no more records. The effects of the core contain the same batch objects as its events. */
+/**
+ * A batch that accepts no more records. The core receives batch objects in events, and returns the same objects in
+ * effects.
+ */
 export interface ClosedBatch {
   readonly recordCount: number;
   readonly expiresAtMs: number;
@@ -50,15 +53,15 @@ export type DeliveryEvent<Batch extends ClosedBatch = ClosedBatch> =
   /** The leader of the partition has changed. `leader` is undefined if the partition has no leader. */
   | { readonly type: 'leader'; readonly leader: PartitionLeader | undefined }
   | { readonly type: 'ended'; readonly attempt: number; readonly end: AttemptOutcome }
-  /** The halves contain the records of the split batch in the same order. */
+  /** The halves contain the records of the original batch, in their original order. */
   | { readonly type: 'halved'; readonly batch: Batch; readonly halves: readonly [Batch, Batch] }
-  /** The core sends all its batches without a linger time. */
+  /** The core sends all its batches without waiting for `lingerMs`. */
   | { readonly type: 'flush' }
   | { readonly type: 'give-up'; readonly why: 'closed' | 'topic-deleted' }
   | { readonly type: 'time' };
 
 /**
- * Producer id, producer epoch and first sequence number of a batch. With them, a broker detects duplicate and missing
+ * Producer id, producer epoch and first sequence number of a batch. A broker uses them to detect duplicate and missing
  * batches.
  */
 export interface SequenceStamp {
@@ -97,7 +100,7 @@ export type DeliveryEffect<Batch extends ClosedBatch = ClosedBatch> =
   /** An attempt has failed, possibly because of outdated metadata. The core will send the batch again. */
   | { readonly type: 'attempt-failed'; readonly end: AttemptFailure };
 
-/** For each producer, a broker remembers only this number of batches to detect duplicates. */
+/** To detect duplicates, a broker remembers only this many batches of each producer. */
 export const inFlightBatchesMax = 5;
 /** After the highest sequence number, the numbers start again at 0. */
 export const sequenceCount = 2 ** 31;
@@ -219,8 +222,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
     const entry = this.#queue[at];
     if (entry === undefined) return;
     if (end.type === 'written') {
-      // The broker writes batches in order, so it has also written all earlier batches in the queue, even if their
-      // answers have not arrived yet. If the core sends an earlier batch again, the broker detects the duplicate.
+      // The broker writes batches in order. So all earlier batches in the queue are written too, even if their answers
+      // have not arrived yet. If the core sends an earlier batch again, the broker detects the duplicate.
       if (entry.position > this.#lastWrittenPosition && entry.numbering === this.#numbering) {
         this.#nextSequence = nextSequenceAfter(entry);
         this.#lastWrittenPosition = entry.position;
@@ -230,7 +233,7 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
       return;
     }
     if (isCertainlyUndone(end)) entry.unresolved.delete(attempt);
-    // After a leader change, the core ignores failed attempts to send the batch to the previous leader.
+    // After a leader change, the core ignores a failed attempt that went to the previous leader.
     if (entry.current !== attempt) return;
     entry.current = undefined;
     entry.latest = end;
@@ -244,9 +247,9 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
       this.#effects.push({ type: 'halve', batch: entry.batch });
       return;
     }
-    // If the first batch in the queue is invalid, or the producer has no permission to write it, the batch fails at
-    // once, because no broker will accept it. A later batch must not fail before the first batch, so the core sends the
-    // later batch again.
+    // Some errors are final, such as an invalid batch or a missing permission: no broker will accept the batch. After a
+    // final error, the first batch in the queue fails at once. A later batch is sent again, because it must not fail
+    // before the first.
     if (at === 0 && error !== undefined && isFinal(error)) return this.#failFirst('refused');
     if (at === 0) this.#failuresInARow += 1;
     this.#notBeforeMs = nowMs + this.#options.pauseMs(Math.max(1, this.#failuresInARow));
@@ -255,7 +258,7 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
   }
 
   /**
-   * Replaces a split batch with its halves. The halves use the sequence numbers of the split batch, so later batches
+   * Replaces a batch with its two halves. The halves use the sequence numbers of the original batch, so later batches
    * keep their numbers.
    */
   #onHalved(batch: Batch, [first, second]: readonly [Batch, Batch], nowMs: number): void {
@@ -274,15 +277,15 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
     // A connection that seemed dead may still deliver an earlier request with this batch.
     // If the batch keeps its sequence number, the broker detects the duplicate.
     else if (this.#mayArriveLate) return;
-    // The core starts a new epoch if an earlier attempt may have written the batch, or if the broker rejected the batch
-    // although its sequence number was `#nextSequence`. Otherwise, the core only sends the batch again with the
-    // sequence number `#nextSequence`.
+    // The core starts a new epoch in two cases: an earlier attempt may have written the batch, or the broker has
+    // rejected the number `#nextSequence`. Otherwise, the core resends the batch in the same epoch, with
+    // `#nextSequence`.
     else if (entry.unresolved.size > 0 || entry.baseSequence === this.#nextSequence) this.#startNewEpoch();
   }
 
   /**
-   * The partition does not know this producer. The partition has evicted the producer because many other producers
-   * wrote to the partition, or the partition has lost some batches of the producer.
+   * The partition does not know this producer. Either it has evicted the producer to make room for others, or it has
+   * lost some of the producer's batches.
    */
   #onUnknownProducer({ unresolved, baseSequence }: Entry<Batch>): void {
     // An earlier attempt may have written the batch. With another sequence number, the batch could be written twice.
@@ -294,8 +297,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
   }
 
   /**
-   * True if the current leader may still receive and write a copy of a batch from an earlier attempt. The leader
-   * rejects copies that the core has sent to an earlier leader, because they contain an older leader epoch.
+   * True if the current leader may still receive and write a copy of a batch from an earlier attempt. Copies that were
+   * sent to an earlier leader do not count: they contain an older leader epoch, so the current leader rejects them.
    */
   get #mayArriveLate(): boolean {
     const leaderEpoch = this.#leader?.leaderEpoch;
@@ -348,8 +351,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
     const next = this.#queue.findIndex(({ current }) => current === undefined);
     if (this.#leader === undefined || this.#producerId === undefined) return Infinity;
     if (next >= 0) {
-      // To keep the order of the records, the core sends this batch only if no later batch is in flight and all earlier
-      // batches belong to the current producer epoch.
+      // Two conditions keep the records in order. No later batch may be in flight, and all earlier batches must belong
+      // to the current producer epoch.
       const mayGo =
         next < inFlightBatchesMax &&
         this.#queue.every(({ current, numbering }, at) =>
@@ -380,14 +383,14 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
   }
 
   /**
-   * Returns the sequence number for the next attempt to send a batch. A batch that the log may already contain keeps
+   * Returns the sequence number for the next attempt to send a batch. If the batch may already be in the log, it keeps
    * its sequence number, so that the broker detects duplicates.
    */
   #sequenceFor(at: number, entry: Entry<Batch>): number {
     if (entry.numbering === this.#numbering && entry.unresolved.size > 0) return entry.baseSequence;
     const before = this.#queue[at - 1];
-    // If the previous batch in the queue may still be missing in the log, this batch continues the sequence numbers of
-    // the previous batch. Otherwise, this batch gets the sequence number `#nextSequence`.
+    // The sequence numbers continue after the previous batch in the queue. If there is no such batch, or it is known to
+    // be written, they continue at `#nextSequence`.
     if (before !== undefined && before.position > this.#lastWrittenPosition) return nextSequenceAfter(before);
     if (this.#nextSequence === undefined) this.#startNewEpoch();
     return this.#nextSequence ?? 0;

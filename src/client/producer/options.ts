@@ -40,26 +40,24 @@ export interface ProducerOptions {
   readonly acks?: AcksName;
   /** Compression of batches. Default: `none`. */
   readonly compression?: CodecName;
-  /**
-   * Chooses the partition of each record in which the program has not set the field `partition`. Default: `key-hash`.
-   */
+  /** Chooses the partition of each record that has no `partition` field. Default: `key-hash`. */
   readonly partitioner?: Partitioner;
   /**
    * Maximum time for which the producer waits for more records before it sends a batch. The producer waits only while
-   * other batches of the same partition are in flight, so a program that awaits each record has no delay. Default: 5
+   * other batches of the same partition are in flight. So a program that awaits each record has no delay. Default: 5
    * ms.
    */
   readonly lingerMs?: number;
   /**
-   * Size at which a batch is full, before compression. The producer sends a full batch at once. The size is smaller
-   * while the producer has few unacknowledged batches: a quarter of `batchBytes` with at most one other unacknowledged
-   * batch, and half of `batchBytes` with two. Default: 512 KiB.
+   * Size at which a batch is full, before compression. The producer sends a full batch at once. The limit is lower
+   * while few other batches are unacknowledged. With zero or one such batch, it is a quarter of `batchBytes`. With two,
+   * it is half. Default: 512 KiB.
    */
   readonly batchBytes?: number;
   /** Maximum size of a record. Each topic has an additional limit: `max.message.bytes`. Default: 1 MiB. */
   readonly recordBytesMax?: number;
   /**
-   * Maximum size of all unacknowledged records. At this limit, `send` fails. `sendMany` and streams already wait at
+   * Maximum size of all unacknowledged records. At this limit, `send` fails. `sendMany` and streams start to wait at
    * three quarters of this limit, so that `send` can still add records. Default: 64 MiB.
    */
   readonly bufferedBytesMax?: number;
@@ -132,8 +130,8 @@ function invalid(message: string): OdradekError {
 }
 
 /**
- * Returns the partition that the program has chosen for the record. If the program passes a consumed record to `send`,
- * the function ignores the partition from which the record was read.
+ * Returns the partition that the program has chosen for the record. If the program forwards a consumed record, the
+ * function ignores the record's original partition.
  */
 export function requestedPartition(record: RecordToSend): number | undefined {
   const { partition } = record;
@@ -141,7 +139,7 @@ export function requestedPartition(record: RecordToSend): number | undefined {
 }
 
 /**
- * All records without a key go to the same partition until their batch is closed, and the next batch goes to the next
+ * All records without a key go to the same partition until their batch is closed. The next batch goes to the next
  * partition. Batches are therefore large under load, and each partition gets the same number of batches.
  */
 export class StickyPartitioner {

@@ -24,7 +24,7 @@ const closeTimeoutMsDefault = 10_000;
 /** After this number of bytes, `sendMany` lets the event loop handle other events. */
 const appendedPerTurnBytesMax = 1024 * 1024;
 /**
- * Maximum number of records that wait in the stream. At this number, the stream stops its source until the producer has
+ * Maximum number of records that wait in the stream. At this limit, the stream pauses its source until the producer has
  * taken some records.
  */
 const streamRecordsMax = 1_024;
@@ -33,8 +33,8 @@ export class Producer implements ClientMember, AsyncDisposable {
   readonly #client: ClientContext;
   readonly #context: ProducerContext;
   /**
-   * The topics that the producer has looked up. If callers wait for the lookup of a topic, the producer adds the topic
-   * only after these callers have added their records. Later calls therefore cannot overtake these callers.
+   * The topics that the producer has looked up. Callers that waited for a lookup add their records before the topic
+   * enters this map. So later calls cannot overtake them.
    */
   readonly #topics = new Map<string, TopicSender>();
   readonly #lookups = new Map<string, Promise<TopicSender>>();
@@ -51,9 +51,9 @@ export class Producer implements ClientMember, AsyncDisposable {
   }
 
   /**
-   * Sends a record. The promise resolves when the record is acknowledged. Records that the program sends without
-   * awaiting them share batches. If the buffer of the producer is full, `send` fails with `buffer-full`, while
-   * `sendMany` and `writable` wait.
+   * Sends a record. The promise resolves when the record is acknowledged. If the program sends several records without
+   * awaiting each one, they share batches. If the buffer of the producer is full, `send` fails with `buffer-full`.
+   * `sendMany` and `writable` wait instead.
    */
   send(topic: string, record: RecordToSend): Promise<WrittenRecord>;
   send<Key, Value>(
@@ -117,8 +117,7 @@ export class Producer implements ClientMember, AsyncDisposable {
     const known = this.#topics.get(topic);
     if (known !== undefined) return this.#sendAllTo(known, records, time);
     const lookup = this.#findTopic(topic);
-    // Each caller adds its own `then` to the lookup, so callers that wait for the same topic continue in the order of
-    // their calls.
+    // Each caller adds its own `then` to the lookup. So the callers for one topic continue in the order of their calls.
     const sending = lookup.then((sender) => this.#sendAllTo(sender, records, time));
     sending.catch(() => {});
     if ((await time.race(lookup)) === undefined) throw time.findExpiry() ?? closed();
@@ -144,9 +143,9 @@ export class Producer implements ClientMember, AsyncDisposable {
   }
 
   /**
-   * Returns a stream that sends records. The stream accepts no records while the buffer of the producer is full.
-   * `close` of the stream resolves when all records are acknowledged. If a record fails, the stream ends with the error
-   * of this record.
+   * Returns a stream that sends records. The stream accepts no records while the buffer of the producer is full. The
+   * stream's `close` method resolves when all records are acknowledged. If a record fails, the stream ends with the
+   * error of this record.
    */
   writable(topic: string): WritableStream<RecordToSend>;
   writable<Key, Value>(topic: TypedTopic<unknown, unknown, Key, Value>): WritableStream<TypedRecord<Key, Value>>;
@@ -157,7 +156,7 @@ export class Producer implements ClientMember, AsyncDisposable {
     const group = new SendManyProgress(time);
     const { memory } = this.#context;
     let sender: TopicSender | undefined;
-    /** If the previous record started a new batch, the partition of this batch; otherwise undefined. */
+    /** If the previous record started a new batch, this is its partition. Otherwise, it is undefined. */
     let opened: number | undefined;
     const write = (record: RecordToSend): Promise<void> | undefined => {
       group.check();
@@ -183,8 +182,8 @@ export class Producer implements ClientMember, AsyncDisposable {
   }
 
   /**
-   * Waits until all records that the program has sent before this call are acknowledged or have failed. If a record
-   * fails, only the caller that sent the record gets the error.
+   * Waits until all records sent so far are acknowledged or have failed. If a record fails, only the caller that sent
+   * the record gets the error.
    */
   async flush(options: CallOptions = {}): Promise<void> {
     const time = new Deadline(this.#client.clock, options, 'flush the producer');
@@ -259,7 +258,7 @@ export class Producer implements ClientMember, AsyncDisposable {
     const { memory } = this.#context;
     let turnEndBytes = memory.reservedBytesTotal + appendedPerTurnBytesMax;
     let latest: unknown;
-    /** If the previous record started a new batch, the partition of this batch; otherwise undefined. */
+    /** If the previous record started a new batch, this is its partition. Otherwise, it is undefined. */
     let opened: number | undefined;
     for (const record of records) {
       // `sendMany` waits only if it has another record to add.
@@ -299,7 +298,7 @@ export class Producer implements ClientMember, AsyncDisposable {
         while (!memory.hasRoomForQueued) await memory.waitForRoom(group.time);
         opened = group.add(sender.append(next.value));
       } catch (problem) {
-        // The method does not wait for `return`, because the iterator of the program may never resolve the promise.
+        // The method does not await `source.return()`, because the program's iterator may never resolve that promise.
         source.return?.().catch(() => {});
         throw problem;
       }
@@ -363,7 +362,7 @@ export class Producer implements ClientMember, AsyncDisposable {
 }
 
 /**
- * Throws an error if `records` is no list of records. A string is also rejected, because the producer would send one
+ * Throws an error if `records` is not a list of records. A string is also rejected, because the producer would send one
  * record for each character.
  */
 function checkRecords(records: unknown): void {

@@ -1,5 +1,5 @@
 /**
- * `TopicSender` chooses the partition of each record. `PartitionSender` adds the record to a batch, and performs the
+ * `TopicSender` chooses the partition of each record. `PartitionSender` adds the record to a batch, and executes the
  * effects of the delivery core. The code in this file runs for every record.
  */
 import { assert, assertUnreachable } from '../../base/assert.ts';
@@ -37,7 +37,7 @@ const failures: Readonly<Record<FailedOutcome['why'], readonly [code: OdradekErr
 
 /**
  * Returns the error of a record that was not acknowledged. If no node responds, `outage` is the error of the metadata
- * watch. The message then contains `outage` instead of the error of the last attempt.
+ * watch. In that case, the message reports `outage` instead of the error of the last attempt.
  */
 function errorOfOutcome(
   { why, mayBeWritten, latest }: FailedOutcome,
@@ -72,8 +72,9 @@ export function errorOfAttempt(failure: AttemptFailure, place: PartitionName): O
 const unsettledBatchesMax = 2 * inFlightBatchesMax;
 
 /**
- * A `sendMany` call that has opened a new batch waits in this queue while the partition has `unsettledBatchesMax`
- * unsettled batches. Without the queue, later calls with few records would overtake a call with many records.
+ * A `sendMany` call waits in this queue after it has opened a new batch. It waits only while the partition has
+ * `unsettledBatchesMax` unsettled batches. Without the queue, later calls with few records would overtake a call with
+ * many records.
  */
 export class AppendQueue {
   readonly #waiting = new Set<() => void>();
@@ -88,8 +89,8 @@ export class AppendQueue {
     this.#unsettled -= 1;
     this.#settledSinceAdmitted += 1;
     for (const admit of this.#waiting) {
-      // While the partition has `unsettledBatchesMax` unsettled batches, the queue admits one waiting call after every
-      // second settled batch. This leaves room for the batches of `send` calls, which do not wait in this queue.
+      // While the partition is at the limit `unsettledBatchesMax`, the queue admits one call for every two settled
+      // batches. This leaves room for the batches of `send` calls, which do not wait in this queue.
       if (this.#isFull && this.#settledSinceAdmitted < 2) break;
       this.#settledSinceAdmitted = 0;
       admit();
@@ -115,8 +116,7 @@ export class AppendQueue {
 
   /**
    * True if the partition has so many unsettled batches that `sendMany` calls must wait. Each waiting call has one
-   * unsettled batch. This method does not count the batches of waiting calls, because these calls would otherwise block
-   * each other.
+   * unsettled batch. That batch is not counted, so that the waiting calls do not block each other.
    */
   get #isFull(): boolean {
     return this.#unsettled - this.#waiting.size >= unsettledBatchesMax;
@@ -137,11 +137,14 @@ class PartitionSender {
   #leader: PartitionLeader | undefined;
   #progressTimer: Timer | undefined;
   #hasWritten = false;
-  /** The latest failed attempt. Undefined if no attempt has failed since the last written batch. */
+  /** The latest failed attempt. It is undefined if no attempt has failed since the last written batch. */
   #latestFailure: AttemptFailure | undefined;
   #isFull = false;
   #fullBytes = 0;
-  /** Memory size at which a batch is full: half of the smallest batch that the partition has rejected as too large. */
+  /**
+   * A batch is full when it uses this much memory. If the partition has rejected batches as too large, the limit is
+   * half the size of the smallest rejected batch.
+   */
   #memoryBytesMax = Infinity;
 
   constructor(context: ProducerContext, place: TopicPartition, onSealed: () => void) {
@@ -236,7 +239,7 @@ class PartitionSender {
     this.#isFull = false;
     const countedBytes = batch.encoder.sizeBytesAtLeast;
     batch.seal();
-    // Characters outside ASCII have several bytes, so their size is known only after the encoding.
+    // Non-ASCII characters need several bytes, so their size is known only after the encoding.
     const additionalBytes = batch.encoder.sizeBytes - countedBytes;
     batch.memoryBytes += additionalBytes;
     this.#context.memory.reserve(additionalBytes);
@@ -350,7 +353,7 @@ export class TopicSender {
   readonly #partitioner: StickyPartitioner;
   #partitionCount: number;
   #ended: OdradekError | undefined;
-  /** All records use this object one after the other, because the encoder copies the fields of each record. */
+  /** This object is reused for every record, which is safe because the encoder copies the fields of each record. */
   readonly #record: ScratchRecord = { key: null, value: null, timestampMs: 0, headers: undefined };
 
   constructor(context: ProducerContext, { name, topicId, partitions }: KnownTopic) {
@@ -385,7 +388,7 @@ export class TopicSender {
   onMetadata({ partitions }: KnownTopic): void {
     this.#partitionCount = partitions.length;
     for (const [partition, sender] of this.#senders.entries()) sender?.onLeader(this.#leaderOf(partition));
-    // If the current partition for records without a key has no leader, later records go to another partition.
+    // Records without a key go to the current partition. If it has no leader, later records go to another partition.
     if (this.#leaderOf(this.#partitioner.current) === undefined) this.#partitioner.switchPartition(partitions.length);
   }
 

@@ -1,7 +1,6 @@
 /**
- * The stream on which a producer sends its batches to one broker, with exactly one outcome for each request. If a
- * broker does not answer within the timeout, the client closes the stream, so that the requests can be sent to another
- * broker.
+ * The stream on which a producer sends its batches to one broker. Each request gets exactly one outcome. If a broker
+ * does not answer within the timeout, the client closes the stream. The requests can then go to another broker.
  */
 import { assert } from '../../base/assert.ts';
 import { statusOf, type Status } from '../../base/status.ts';
@@ -23,11 +22,13 @@ interface SentRequest extends ProduceRequest {
 }
 
 export const produceMethod = 'odradek.v1.LogService/ProduceStream';
-/** After this time without enough in-sync replicas, the broker replies that the outcome of the write is unknown. */
+/**
+ * How long the broker waits for the in-sync replicas. After that, it replies that the outcome of the write is unknown.
+ */
 const attemptMsMax = 10_000;
 /** After this time without an answer, the producer refreshes the metadata, because the leader may have changed. */
 const lateMs = 1_000;
-/** If a request has no answer after `attemptMsMax` plus this time, the client closes the stream. */
+/** Extra time for the network, added to `attemptMsMax`. If no answer arrives by then, the client closes the stream. */
 const networkMsMax = 2_000;
 
 export class ProduceStream {

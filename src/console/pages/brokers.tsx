@@ -22,8 +22,8 @@ const noResponse = { kind: 'critical', text: 'No response' } as const;
 function BrokerState({ broker }: { readonly broker: Broker }) {
   const { brokerId = 0, state = 'BROKER_STATE_ACTIVE', isDraining = false } = broker;
   const silentNodes = useSilentNodes();
-  // While the quorum has no leader, the metadata can still contain the state `active` for a stopped broker. The page
-  // therefore does not show this state if the broker does not respond.
+  // While the quorum has no leader, the metadata can still list a stopped broker as `active`. So the page does not show
+  // the stored state if the broker does not respond.
   const { kind, text } = silentNodes.includes(brokerId) ? noResponse : stateTexts[state];
   return (
     <>
@@ -83,7 +83,7 @@ export function BrokersPage(): JSX.Element {
   // The list contains only metadata, so it changes only with the revision of the metadata.
   const revision = useConsole().health.value?.metadataRevision ?? '';
   const brokers = useLoaded(load, { key: 'brokers', everyMs: 60_000 });
-  // `reloadOn` would cancel the running request, so frequent changes could prevent every response.
+  // `reloadOn` would cancel the running request. With frequent changes, a response might never arrive.
   useEffect(brokers.reload, [revision]);
   const disks = useLoaded(loadDisks, { key: 'disks', everyMs: 30_000 });
   return (

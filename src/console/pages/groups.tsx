@@ -14,7 +14,7 @@ import { Table, type Column } from '../table.tsx';
 import { ListFilter } from './topics.tsx';
 
 interface GroupSelection {
-  /** Selects the groups that have committed an offset for this topic. Their lag is the lag in this topic. */
+  /** Selects the groups that have committed an offset for this topic. The reported lag counts only this topic. */
   readonly topicId?: string | undefined;
   readonly includeLag?: boolean;
   /** Maximum age of the list. The node can return a list that it has created for an earlier request. */
@@ -99,7 +99,7 @@ export function GroupsPage(): JSX.Element {
   const { q = '' } = useAddress().query;
   const refreshMs = useRef(refreshMsMin);
   const load = async (signal: AbortSignal, isRepeated: boolean): Promise<readonly GroupSummary[]> => {
-    // With this maximum age, the node collects the groups only once per interval for all open pages.
+    // With `maxAgeMs`, the node builds the list only once per interval, and all open pages share it.
     const loaded = await loadGroups(signal, { includeLag: true, maxAgeMs: isRepeated ? refreshMs.current : 0 });
     refreshMs.current = Math.max(refreshMsMin, refreshMsPerGroup * loaded.length);
     return loaded;

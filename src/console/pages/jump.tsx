@@ -1,5 +1,5 @@
 /**
- * A dialog that opens the page of a topic, consumer group or broker by its name or id.
+ * A dialog that finds a topic, consumer group or broker by name or id, and opens its page.
  */
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
@@ -38,8 +38,8 @@ async function loadTargets(signal: AbortSignal): Promise<readonly Target[]> {
 }
 
 /**
- * Returns the targets that match the text. A target whose name is equal to the text comes first, and then targets whose
- * names begin with the text. The text can also begin with the kind of the target, such as `broker 1`.
+ * Returns the targets that match the text. Exact matches come first, followed by names that begin with the text. The
+ * text can also begin with the kind of the target, such as `broker 1`.
  */
 function findTargets(targets: readonly Target[], text: string): readonly Target[] {
   const wanted = text.trim().toLowerCase();

@@ -12,7 +12,10 @@ import { MessageActions, MessageTable, type ViewProps } from './message-table.ts
 
 const paintMs = 250;
 
-/** The page needs no reload after the user has produced a message, because the stream also contains this message. */
+/**
+ * The page does not need to reload after the user has produced a message, because the stream also contains this
+ * message.
+ */
 const ignore = (): void => undefined;
 
 /** Follows the topic. A hidden tab closes its stream, and loads the missing messages when it becomes visible again. */

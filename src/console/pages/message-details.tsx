@@ -22,7 +22,7 @@ import { bytesOf, sizeOf, type Message, type Payload } from '../messages.ts';
 import { decodeProtobuf } from '../protobuf.ts';
 import { ProduceDialog } from './produce.tsx';
 
-/** A longer key or header value is shown only in part. */
+/** A key or header value that is longer than this is shown only in part. */
 const hexBytesMax = 1024;
 
 interface MessageProps {
@@ -88,7 +88,7 @@ function plainText(payload: Payload): string {
   return hexDump(bytesOf(payload).subarray(0, hexBytesMax));
 }
 
-/** The page first shows the value in the first format that fits the value. */
+/** By default, the page uses the first format in this list that fits the value. */
 const formats = {
   json: { name: 'JSON', render: (value: Payload) => ('text' in value ? indentJson(value.text) : undefined) },
   protobuf: { name: 'Protobuf', render: protobufOf },
@@ -99,8 +99,9 @@ const formats = {
 type FormatName = keyof typeof formats;
 
 /**
- * Returns the fields of a protobuf message as text, or undefined if the value is no protobuf message. Some short words
- * are valid protobuf messages by chance, so the function does not decode a text without control characters.
+ * Returns the fields of a protobuf message as text, or undefined if the value is not a protobuf message. Some short
+ * words are valid protobuf messages by chance. So the function decodes a text value only if the text contains control
+ * characters.
  */
 function protobufOf(value: Payload): string | undefined {
   // oxlint-disable-next-line no-control-regex

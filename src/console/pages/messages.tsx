@@ -1,5 +1,5 @@
 /**
- * The messages of a topic: newest first, from a position, live, or those that match a search.
+ * Shows the messages of a topic: the newest messages, messages from a given position, a live stream, or search results.
  */
 import type { JSX } from 'preact';
 import type { Topic } from '../api-types.ts';
@@ -13,7 +13,7 @@ import { LiveMessages } from './live-messages.tsx';
 import { MessageActions, MessageTable, type ViewProps } from './message-table.tsx';
 import { SearchedMessages } from './search-messages.tsx';
 
-/** When the user selects messages from a time on, the field for the time first contains the time one hour ago. */
+/** The default start time is one hour ago. */
 const firstTimeMs = 3_600_000;
 
 export function MessagesTab({ topic }: { readonly topic: Topic }): JSX.Element {
@@ -28,7 +28,7 @@ export function MessagesTab({ topic }: { readonly topic: Topic }): JSX.Element {
 }
 
 function CurrentMessages({ topic, view }: ViewProps): JSX.Element {
-  // The key starts a new search or stream when the user changes the view.
+  // When the user changes the view, `key` changes too, which starts a new search or stream.
   const key = JSON.stringify(view);
   if (view.filter !== undefined) return <SearchedMessages key={key} topic={topic} view={view} />;
   if (view.from === 'live') return <LiveMessages key={key} topic={topic} view={view} />;
@@ -97,7 +97,7 @@ function ViewForm({ topic, view }: { readonly topic: Topic; readonly view: Messa
   );
 }
 
-/** The search has already started when the user clicks the button, because the field for the text has lost the focus. */
+/** The button does not need to start the search. The search already starts when the search field loses the focus. */
 function focusEmptySearch({ currentTarget }: { readonly currentTarget: HTMLButtonElement }): void {
   const field = currentTarget.form?.querySelector<HTMLInputElement>('input[type=search]');
   if (field?.value === '') field.focus();

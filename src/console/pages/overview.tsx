@@ -37,8 +37,8 @@ async function loadCluster(signal: AbortSignal): Promise<ClusterState> {
 
 export function OverviewPage(): JSX.Element {
   const { health } = useConsole();
-  // The page loads the cluster again when the findings change. Other changes of the metadata can be frequent, so the page
-  // checks only every few seconds whether the metadata has a new revision.
+  // The page loads the cluster again when the findings change. Other changes of the metadata can be frequent, so the
+  // page checks for a new metadata revision only every few seconds.
   const findings = health.value?.findings?.map(({ code, subjectCount }) => `${code} ${subjectCount}`).join() ?? '';
   const last = useRef<{ readonly version: string; readonly state: ClusterState }>(undefined);
   const load = async (signal: AbortSignal): Promise<ClusterState> => {
@@ -106,8 +106,8 @@ function sentence(text: string): string {
 
 const throughputNames = ['Written', 'Read'];
 /**
- * Interval between two requests for the throughput. The interval is long, because the called node must ask every other
- * broker for each response.
+ * Interval between two requests for the throughput. The interval is long, because the node must query all other brokers
+ * before each response.
  */
 const throughputMs = 10_000;
 

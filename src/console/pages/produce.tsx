@@ -12,7 +12,7 @@ import { bytesOf, type Message, type Payload } from '../messages.ts';
 
 interface ProduceDialogProps {
   readonly topic: Topic;
-  /** The dialog begins with the contents of this message. */
+  /** The dialog is prefilled with the contents of this message. */
   readonly template?: Message;
   readonly onClose: () => void;
   readonly onProduced: () => void;

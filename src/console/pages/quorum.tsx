@@ -182,7 +182,7 @@ interface RemoveButtonProps extends QuorumActionProps {
 function RemoveButton({ quorum: { voters = [] }, voter, reload }: RemoveButtonProps): JSX.Element {
   const { nodeId = 0, directoryId } = voter;
   const remaining = voters.length - 1;
-  /** The quorum stops when this number of voters fail, because the quorum needs a majority. */
+  /** If `fatalCount` voters fail, the quorum loses its majority and stops. */
   const fatalCount = Math.ceil(remaining / 2);
   return (
     <DialogButton

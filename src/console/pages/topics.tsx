@@ -26,13 +26,13 @@ export async function loadTopics(signal: AbortSignal): Promise<readonly TopicSum
 }
 
 /**
- * If the cluster has more partitions than this number, the page shows no sizes of topics, because the response with the
- * sizes of all logs would be too large.
+ * Above this number of partitions in the cluster, the page shows no topic sizes. The response with the sizes of all
+ * logs would be too large.
  */
 const partitionsWithSizeMax = 2000;
 
 const sizesMsMin = 60_000;
-/** The response contains each replica, so the page loads the sizes of many partitions less often. */
+/** The response lists every replica. So the more partitions there are, the less often the page loads the sizes. */
 const sizesMsPerPartition = 300;
 
 type TopicSizes = ReadonlyMap<string, number>;
@@ -148,7 +148,7 @@ function TopicTable({ partitionCount, topics, whenEmpty }: TopicTableProps): JSX
   );
 }
 
-/** The key `/` moves the focus to this filter. */
+/** Pressing `/` moves the focus to this filter. */
 export function ListFilter({ label, count }: { readonly label: string; readonly count: string }): JSX.Element {
   const { q = '' } = useAddress().query;
   return (

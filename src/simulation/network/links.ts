@@ -1,6 +1,6 @@
 /**
  * Network links between machines, one for each direction. A cut or clogged link keeps the sent bytes, as TCP does, and
- * delivers them when the link opens again; it never loses or reorders bytes.
+ * delivers them when the link opens again. A link never loses or reorders bytes.
  */
 import { assert } from '../../base/assert.ts';
 import type { SimulatedRandom } from '../random.ts';
@@ -8,7 +8,7 @@ import type { SimulatedScheduler } from '../scheduler.ts';
 
 export interface LinkConditions {
   readonly delayMsMin: number;
-  /** Mean of the random delay that is added to `delayMsMin`, with an exponential distribution. */
+  /** Mean of the random delay that is added to `delayMsMin`. The random delay has an exponential distribution. */
   readonly delayMsMean: number;
   readonly heavyTailChance: number;
   readonly heavyTailFactor: number;

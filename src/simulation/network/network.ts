@@ -1,7 +1,6 @@
 /**
  * The network between simulated machines, and its faults. Each side of a stream detects a lost connection separately,
- * after a random time. If a side never detects the loss, the stream stays open on this side until the deadline of the
- * stream.
+ * after a random time. If a side never detects the loss, that side stays open until the deadline of the stream.
  */
 import { assert } from '../../base/assert.ts';
 import type { Identity } from '../../base/identity.ts';
@@ -122,7 +121,7 @@ export class SimulatedNetwork {
     return machine.ports;
   }
 
-  /** Opens a stream. If the connection fails, the method throws no error, but calls `onClose` of the handlers later. */
+  /** Opens a stream. If the connection fails, the method does not throw. It calls the `onClose` handler later. */
   connect(request: StreamRequest, handlers: StreamHandlers): StreamSide {
     const { incarnation, machine: to, incoming, onOver } = request;
     const from = incarnation.processName;

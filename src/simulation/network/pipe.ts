@@ -21,7 +21,10 @@ interface FrameInFlight {
   readonly dueMs: number;
 }
 
-/** Limits all frames in flight, because the flow control of the stream limits only frames with messages. */
+/**
+ * Maximum number of frames in flight. This limit is needed because flow control applies only to frames that carry
+ * messages.
+ */
 const framesInFlightMax = 2 ** 20;
 const splitChance = 1 / 8;
 

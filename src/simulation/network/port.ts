@@ -25,8 +25,8 @@ const firstPickedPort = 32_768;
 /** The stream of a closed channel. It drops all messages. */
 const voidStream: OpenedStream = { creditBytes: 0, send() {}, release() {}, end() {}, reset() {} };
 /**
- * The stream that an ended process gets in its last turn. It drops all messages. The stream has credit like every new
- * stream, because the process may check the credit before it sends a message.
+ * A process gets this stream if it has ended earlier in the same turn. The stream drops all messages. Like every new
+ * stream, it has credit, because the process may check the credit before it sends a message.
  */
 const deadStream: OpenedStream = { ...voidStream, creditBytes: 1 };
 

@@ -1,6 +1,6 @@
 /**
  * One side of a simulated stream, which follows the rules of `ports/stream.ts` for credit, order and closing. The
- * opener can end its direction or reset the stream, and the acceptor closes the stream with a status.
+ * opener can end its sending direction or reset the stream. The acceptor closes the stream with a status.
  */
 import { assert, assertUnreachable } from '../../base/assert.ts';
 import { statusOf, type Status } from '../../base/status.ts';
@@ -44,8 +44,8 @@ export class StreamSide implements OpenedStream, AcceptedStream {
   #isOver = false;
   #hasEnded = false;
   /**
-   * Status with which the acceptor closes the stream. The status waits until the stream has credit, because earlier
-   * messages may have used all credit.
+   * Status with which the acceptor closes the stream. If earlier messages have used all credit, the status is sent only
+   * when the stream has credit again.
    */
   #closesAs: Status | undefined;
 

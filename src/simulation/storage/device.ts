@@ -30,7 +30,7 @@ export class SimulatedDevice<Fault extends string> {
   }
 
   chance(probability: number): boolean {
-    // A disabled fault draws no random number, so that the random numbers of the other faults stay the same.
+    // No random number is drawn for a disabled fault, so that the random numbers of the other faults stay the same.
     return probability > 0 && this.random.chance(probability);
   }
 
@@ -39,7 +39,7 @@ export class SimulatedDevice<Fault extends string> {
   }
 
   /**
-   * Ends the effect of `stickFor` for later operations. Operations that are already blocked still complete at the time
+   * New operations are no longer blocked by `stickFor`. Operations that are already blocked still complete at the time
    * that `stickFor` has set.
    */
   unstick(): void {
@@ -80,12 +80,11 @@ export class SimulatedDevice<Fault extends string> {
   }
 }
 
-// An operation of a simulated process on a disk or a store takes effect when the operation completes. If the process is
-// killed before the operation completes, the promise of the operation never settles. A part of a write may then be on
-// the disk.
+// An operation on a disk or a store takes effect when it completes. If the simulated process is killed before that, the
+// promise never settles. An interrupted write may leave a part of its bytes on the disk.
 
 export interface StorageUser {
-  /** Runs `action` immediately, after the pause of the process, or never if the process has ended. */
+  /** Runs `action` immediately, or when the paused process resumes. If the process has ended, the action never runs. */
   enter(action: () => void): void;
   /**
    * Returns true if the operation may take effect. If the result is false, the promise of the operation never settles.

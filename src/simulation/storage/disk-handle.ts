@@ -8,7 +8,7 @@ import type { DiskFault, DiskOperationKind, DiskSettings } from './faults.ts';
 import type { SimulatedDiskFile } from './file.ts';
 import type { SimulatedDiskFolder, SimulatedDiskTree } from './folder-tree.ts';
 
-/** State of the disk that all runs of the simulated process share. */
+/** The disk state that is shared by all runs of the simulated process. */
 export interface SharedDiskState {
   readonly device: SimulatedDevice<DiskFault>;
   readonly tree: SimulatedDiskTree;
@@ -92,8 +92,8 @@ export class SimulatedOpenFile implements DiskFile {
   }
 
   async writeDurably(position: number, ownedParts: readonly Uint8Array[]): Promise<void> {
-    // A durable write of a real disk does not make earlier writes of the file durable, but `sync` does. This simulation
-    // is therefore correct only if all earlier writes are already durable.
+    // The simulation uses `sync` here, which also makes earlier writes durable. On a real disk, a durable write does
+    // not flush earlier writes. The simulation is therefore correct only if all earlier writes are already durable.
     assert(this.#stored.isSynced, 'the file must have no other unsynced writes', { path: this.path });
     await this.write(position, ownedParts);
     await this.sync();

@@ -1,7 +1,7 @@
 /**
- * The disk of a simulated machine, which survives its processes: a killed process loses no written data, but a power
- * failure keeps only a random part of the unsynced data. With the same seed and the same calls, the disk always has the
- * same contents.
+ * The disk of a simulated machine. The disk outlives the processes: killing a process loses no written data, but a
+ * power failure keeps only a random part of the unsynced data. With the same seed and the same calls, the disk always
+ * has the same contents.
  */
 import { assert } from '../../base/assert.ts';
 import type { Disk } from '../../ports/disk.ts';
@@ -93,8 +93,8 @@ export class SimulatedDisk {
   }
 
   /**
-   * Flips random bits in the matching files, and returns their positions. Flips no bits if all matching files are
-   * empty.
+   * Flips random bits in the matching files, and returns the positions of the bits. Flips no bits if all matching files
+   * are empty.
    */
   flipBits(count: number, concerns: (path: string) => boolean = () => true): readonly FlippedBit[] {
     const candidates = [...this.#inside.tree.files()].filter(

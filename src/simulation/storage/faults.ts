@@ -3,7 +3,7 @@
  * settings, operations never fail, but a power failure always drops some unsynced data, as on a real disk.
  */
 
-/** `folder` includes all operations on names, such as renames and deletions. */
+/** The kind `folder` includes all operations on names, such as renames and deletions. */
 export type DiskOperationKind = 'read' | 'write' | 'sync' | 'folder';
 
 export interface DiskLatency {
@@ -25,18 +25,18 @@ export interface DiskSettings {
   /** Probability that an operation fails with `io`. A failed write may have written a part of its bytes. */
   readonly fails: Readonly<Record<DiskOperationKind, number>>;
   /**
-   * Probability that a failed sync drops a change. Reads still return the dropped change, and a second sync succeeds,
-   * but the change never reaches the disk. Linux file systems behave in the same way after a failed sync.
+   * Probability that a failed sync drops a change. A dropped change never reaches the disk. However, it is still
+   * visible to reads, and a second sync succeeds. Linux file systems behave in the same way after a failed sync.
    */
   readonly failedSyncDrops: number;
   /** Probability that a read permanently flips a bit on the disk. */
   readonly readRots: number;
-  /** Probability that a read returns the bytes that the file had when the read began, not when the read completes. */
+  /** Probability that a read returns the old bytes if the file changes during the read. */
   readonly readsGiveOld: number;
   /** Probability that an operation blocks the whole disk for a random time of up to `sticksMsMax`. */
   readonly sticks: number;
   readonly sticksMsMax: number;
-  /** Size of the disk. A write for which the disk has not enough free space fails with `full`. */
+  /** Size of the disk. A write fails with `full` if the disk does not have enough free space. */
   readonly capacityBytes: number;
   readonly powerCut: PowerCutChances;
 }
@@ -76,7 +76,7 @@ export const diskFaults = [
 ] as const;
 export type DiskFault = (typeof diskFaults)[number];
 
-/** `sync` writes a batch that must survive a power failure. */
+/** The kind `sync` is the write of a batch that must survive a power failure. */
 export type StoreOperationKind = 'read' | 'write' | 'sync';
 
 export interface StoreSettings {

@@ -1,7 +1,7 @@
 /**
- * The content of a simulated file: the bytes that reads return, the bytes that are durable, and the changes that are
- * not durable yet. The folder contains the name of the file (`folder-tree.ts`). If a process deletes the name of an
- * open file, it can continue to read and write the file, as on Unix.
+ * The content of a simulated file: the bytes that are visible to readers, the bytes that are durable, and the changes
+ * that are not durable yet. The name of the file is stored in its folder (`folder-tree.ts`). If a process deletes the
+ * name of an open file, it can continue to read and write the file, as on Unix.
  */
 import { assert } from '../../base/assert.ts';
 import type { SimulatedDevice } from './device.ts';
@@ -31,7 +31,7 @@ export class GrowableBytes {
   }
 
   write(position: number, borrowedBytes: Uint8Array): void {
-    // An empty write beyond the end does not extend the file, as in the real system call.
+    // An empty write beyond the end does not extend the file, as with the real system call.
     if (borrowedBytes.length === 0) return;
     this.#growTo(position + borrowedBytes.length);
     this.#room.set(borrowedBytes, position);
@@ -70,10 +70,10 @@ type Change =
 
 export class SimulatedDiskFile {
   readonly kind = 'file';
-  /** The content that reads return. It includes changes that are only in the page cache. */
+  /** The content that is visible to reads. It includes changes that are only in the page cache. */
   readonly #seen = new GrowableBytes();
   readonly #durable = new GrowableBytes();
-  /** The changes that are not durable yet, beginning with the oldest. Reads already return these changes. */
+  /** The changes that are not durable yet, beginning with the oldest. These changes are already visible to reads. */
   #unsynced: { readonly sequence: number; readonly change: Change }[] = [];
   #sequence = 0;
 
@@ -117,7 +117,7 @@ export class SimulatedDiskFile {
     );
   }
 
-  /** Randomly drops changes that the sync should have made durable. Reads still return the dropped changes. */
+  /** Randomly drops changes that the sync should have made durable. The dropped changes are still visible to reads. */
   syncFailed(mark: number, device: SimulatedDevice<DiskFault>, { failedSyncDrops }: DiskSettings): void {
     for (const change of this.#takeUpTo(mark)) {
       if (device.chance(failedSyncDrops)) device.onFault('disk sync failed and dropped a change');
@@ -141,7 +141,7 @@ export class SimulatedDiskFile {
     );
   }
 
-  /** Reads return the flipped bit, unless a newer unsynced write covers it. */
+  /** The flipped bit is visible to reads, unless a newer unsynced write has changed that byte. */
   flipBit(position: number, bit: number): void {
     const isClean = this.#seen.borrowedView()[position] === this.#durable.borrowedView()[position];
     this.#durable.flipBit(position, bit);
@@ -168,7 +168,7 @@ function apply(bytes: GrowableBytes, change: Change): void {
 
 /**
  * Keeps only some sectors of a write after a power failure. The other sectors keep their old content or contain random
- * bytes. The file may have its new size without the written bytes. The end of the file then contains zeros.
+ * bytes. The new file size may survive although the written bytes are lost. In that case, the file ends with zeros.
  */
 function tear(
   durable: GrowableBytes,
@@ -187,7 +187,7 @@ function tear(
   if (durable.length < end && device.chance(0.3)) durable.truncate(end);
 }
 
-/** Returns the part of a write in each sector. The positions are relative to the start of the write. */
+/** Splits a write at the sector boundaries. The positions are relative to the start of the write. */
 function sectorsOf(position: number, length: number): { readonly from: number; readonly below: number }[] {
   const pieces = [];
   for (let from = 0; from < length;) {

@@ -1,7 +1,7 @@
 /**
  * The folders of a simulated disk: their current state, and their state after a power failure. A power failure keeps or
- * drops each unsynced creation, rename and deletion completely. As on a real disk, a power failure can drop the change
- * of one name, and keep a later change of another name.
+ * drops each unsynced creation, rename and deletion completely. As on a real disk, a power failure can drop a change to
+ * one name but keep a later change to another name.
  */
 import { assert } from '../../base/assert.ts';
 import { DiskError, diskPathNames, splitDiskPath } from '../../ports/disk.ts';

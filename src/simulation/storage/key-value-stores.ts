@@ -1,7 +1,7 @@
 /**
- * The key-value stores of a simulated machine, which survive its processes and fail like LevelDB: a power failure can
- * lose unsynced batches, beginning with the latest. The stores do not report damage, but a read returns a wrong value,
- * or batches are missing after the next `open`.
+ * The key-value stores of a simulated machine. The stores outlive the processes and fail like LevelDB: a power failure
+ * can lose the newest unsynced batches. The stores do not report damage. Instead, a read returns a wrong value, or
+ * batches are missing after the next `open`.
  */
 import { FaultError } from '../../base/assert.ts';
 import type { KeyValueStore, KeyValueStores } from '../../ports/key-value-store.ts';
@@ -49,9 +49,7 @@ export class SimulatedKeyValueStores {
     return { stores, kill: () => stores.kill() };
   }
 
-  /**
-   * Simulates a power failure. In each store, a random number of unsynced batches is lost, beginning with the latest.
-   */
+  /** Simulates a power failure. Each store loses a random number of its newest unsynced batches. */
   powerCut(): void {
     this.#killAll();
     for (const [, { contents }] of this.#inOrder()) contents.powerCut(this.knobs.powerCutKeepsBatch);

@@ -1,7 +1,7 @@
 /**
- * The content of a simulated key-value store, which works like LevelDB, so that damage has the same consequences. New
- * batches are in a log, and the store later moves them into a table. When a process opens the store, damaged batches of
- * the log are skipped without an error; if the table is damaged, reads return wrong values.
+ * The content of a simulated key-value store. The store works like LevelDB, so that damage has the same consequences.
+ * New batches go into a log, and the store later moves them into a table. When a process opens the store, damaged
+ * batches in the log are skipped without an error. If the table is damaged, a read can return a wrong value.
  */
 import { assert } from '../../base/assert.ts';
 import { countLeading } from '../../base/binary-search.ts';
@@ -26,7 +26,7 @@ export class SimulatedStoreContents {
   /** All these entries are durable. */
   readonly #table = new Map<string, Uint8Array>();
   /**
-   * The batches that are not in the table yet, beginning with the oldest. Synced batches are before unsynced batches.
+   * The batches that are not in the table yet, beginning with the oldest. Synced batches come before unsynced batches.
    */
   #log: LoggedBatch[] = [];
   readonly #seen = new Map<string, Uint8Array>();
@@ -63,14 +63,14 @@ export class SimulatedStoreContents {
   }
 
   /**
-   * Adds a batch that failed after it was written to the log. Reads return the values of this batch only after the next
-   * `open`.
+   * Adds a batch that reached the log although its write was reported as failed. The values of this batch become
+   * visible only after the next `open`.
    */
   appendFailed(ownedWrites: readonly KeyValueWrite[]): void {
     this.#log.push({ writes: ownedWrites, isSynced: false, isDamaged: false });
   }
 
-  /** Drops a random number of unsynced batches, beginning with the latest. */
+  /** Drops a random number of the newest unsynced batches. */
   powerCut(keepsBatch: number): void {
     const firstLost = this.#log.findIndex(({ isSynced }) => !isSynced && !this.#device.chance(keepsBatch));
     if (firstLost < 0) return;
@@ -116,8 +116,8 @@ export class SimulatedStoreContents {
   }
 
   /**
-   * Flips a bit of the value in the table. If the log contains a newer value of the key, reads return the newer value
-   * without damage.
+   * Flips a bit of the value in the table. If the log contains a newer value of the key, a read returns the newer,
+   * undamaged value.
    */
   flipBitOf(key: string): void {
     const value = this.#table.get(key);

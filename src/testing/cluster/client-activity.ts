@@ -1,15 +1,15 @@
 /**
  * Decides how long an open test cluster keeps the process running. The test runner must end even if a failed test has
- * not closed its cluster. While the program uses the cluster, the process must not end, even if the program waits only
- * for simulated nodes.
+ * not closed its cluster. But the process must not end while the program uses the cluster. Waiting for simulated nodes
+ * also counts as use.
  */
 import { beforeProcessEnds, warningLog } from '../../adapters/client-network.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Channel, Network } from '../../ports/stream.ts';
 
 /**
- * Default time for which an open cluster keeps the process running after the last request. The time is longer than the
- * default timeout of a call, so that a call without an answer fails before the process ends.
+ * By default, an open cluster keeps the process running for this long after the last request. The value exceeds the
+ * default timeout of a call, so that an unanswered call fails before the process ends.
  */
 const keepAliveMsDefault = 35_000;
 

@@ -17,14 +17,14 @@ export interface ClusterOptions {
   /** Number of brokers (default: 1). */
   readonly brokers?: number;
   /**
-   * Number of voters. The first nodes of the cluster are the voters (default: 3 with at least three brokers, otherwise
-   * 1).
+   * Number of voters. The default is 3 if the cluster has at least three brokers, and 1 otherwise. The first nodes of
+   * the cluster are the voters.
    */
   readonly voters?: number;
   /** True if the cluster creates a missing topic when a client first uses the topic (default: true). */
   readonly topicsOnFirstUse?: boolean;
   /**
-   * If true, other programs on this machine can use the API: each node also listens on a free port of this machine.
+   * If true, each node also listens on a free local port, so that other programs on this machine can use the API.
    * `endpoints` contains these ports. With this option, the start of the cluster takes about a second.
    */
   readonly ports?: boolean;
@@ -39,12 +39,12 @@ export interface ClusterOptions {
    */
   readonly racks?: readonly string[];
   /**
-   * Time in milliseconds for which an open cluster keeps the process running after the last request of a client
-   * (default: 35,000). A test runner therefore ends even if a failed test has not closed its cluster. A cluster with
-   * `ports` or `kafka` keeps the process running until it is closed.
+   * After the last request of a client, an open cluster keeps the process running for this many milliseconds (default:
+   * 35,000). This limit lets a test runner end even if a failed test has not closed its cluster. A cluster with `ports`
+   * or `kafka` keeps the process running until it is closed.
    */
   readonly keepAliveMs?: number;
-  /** Seed for random choices, such as which voter leads first (default: a new seed for each cluster). */
+  /** Seed for random choices, such as the first leader among the voters (default: a new seed for each cluster). */
   readonly seed?: number;
 }
 
@@ -101,7 +101,8 @@ function configOf(id: NodeId, topicsOnFirstUse: boolean): Omit<NodeConfig, 'rack
     memory: { connectionBytesMax: 64 * 1024 * 1024, listenerBytesMax: 512 * 1024 * 1024 },
     callsOpenMax: 16_384,
     stopGraceMs: 0,
-    // The names of simulated machines are not loopback addresses, but only this process can connect to them.
+    // The names of simulated machines are not loopback addresses. This is safe, because only this process can connect
+    // to these machines.
     insecureNetworkAllowed: true,
   };
 }

@@ -25,8 +25,8 @@ export class RealPorts {
     insecureNetworkAllowed: false,
   });
   /**
-   * For each endpoint of the simulated network, the endpoint with the real port. After a restart, a node gets the same
-   * port as before.
+   * Maps each endpoint of the simulated network to the endpoint with the real port. After a restart, a node gets the
+   * same port as before.
    */
   readonly #real = new Map<string, string>();
   /** The keys are endpoints of the simulated network. */
@@ -79,7 +79,7 @@ export class RealPorts {
   }
 
   async #open(machine: SimulatedProcess, inner: string, open: OpenListener): Promise<string> {
-    // Closes the listener of the previous run of the process, which may still be open.
+    // The listener from the previous run of the process may still be open, so the code closes it.
     const previous = this.#listeners.get(inner);
     this.#listeners.delete(inner);
     await previous?.listener.close(0);

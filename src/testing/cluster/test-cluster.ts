@@ -24,7 +24,7 @@ import type { RealPorts } from './real-ports.ts';
 export interface TestNodeOptions {
   readonly nodeId: number;
   readonly process: SimulatedProcess;
-  /** Returns the running node, or undefined while the node starts. */
+  /** Returns the running node, or undefined while the node is starting. */
   readonly running: () => RunningNode | undefined;
   readonly waitUntilUp: () => Promise<void>;
 }
@@ -48,8 +48,8 @@ export class TestNode {
   }
 
   /**
-   * Endpoint of the broker for Kafka clients. The endpoint is undefined without the option `kafka`, and while the node
-   * is not running.
+   * Endpoint of the broker for Kafka clients. The endpoint is undefined if the option `kafka` is not set, or if the
+   * node is not running.
    */
   get kafkaEndpoint(): string | undefined {
     return this.state === 'down' ? undefined : this.#parts.running()?.kafkaEndpoint;
@@ -114,8 +114,8 @@ export class TestCluster implements AsyncDisposable {
   readonly #clients = new Set<OdradekClient>();
   readonly #activity: ClientActivity;
   /**
-   * Endpoints of the nodes after the first start. If a test creates a client while no node runs, the client connects to
-   * these endpoints later.
+   * Endpoints of the nodes after the first start. If a test creates a client while all nodes are down, the client
+   * connects to these endpoints later.
    */
   #endpointsAtFirst: readonly string[] = [];
   #problem: Error | undefined;
@@ -143,7 +143,7 @@ export class TestCluster implements AsyncDisposable {
     return this.nodes.flatMap(({ endpoint }) => (endpoint === undefined ? [] : [endpoint]));
   }
 
-  /** Endpoints of the running brokers for Kafka clients. The list is empty without the option `kafka`. */
+  /** Kafka endpoints of the running brokers. The list is empty if the option `kafka` is not set. */
   get kafkaEndpoints(): readonly string[] {
     return this.nodes.flatMap(({ kafkaEndpoint }) => (kafkaEndpoint === undefined ? [] : [kafkaEndpoint]));
   }
@@ -283,8 +283,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Reports a bug that the simulation has found. During the start of the cluster, `startCluster` throws an error.
-   * Later, the bug causes an uncaught error, so that the test fails in any case.
+   * Reports a bug that the simulation has found. If the cluster is still starting, `startCluster` throws an error.
+   * Otherwise the bug causes an uncaught error. The test fails in both cases.
    */
   #onProblem({ what, facts, cause }: SimulationProblem): void {
     const problem = new FaultError(`the test cluster found a bug: ${what}`, { ...facts, ...this.#latest() }, cause);

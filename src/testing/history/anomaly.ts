@@ -133,7 +133,7 @@ export interface LogAnomaly {
   readonly severity: Severity;
   /** The partition is undefined if the anomaly concerns several partitions. */
   readonly partition: HistoryPartition | undefined;
-  /** Affected values. If an anomaly affects many values, the list contains only the first values. */
+  /** Affected values. If an anomaly affects many values, the list contains only the first few. */
   readonly values: readonly HistoryValue[];
   readonly offsets: readonly number[];
   /** Numbers of the history lines that prove the anomaly. The first line has the number 1. */
@@ -152,7 +152,7 @@ export interface AnomalyEvidence {
 
 export const valuesNamedMax = 10;
 
-/** Keeps only the first anomalies of each name. */
+/** For each anomaly name, the report keeps only the first few anomalies. */
 export class AnomalyReport {
   readonly #keptPerNameMax: number;
   readonly #counts = new Map<LogAnomalyName, number>();
@@ -173,8 +173,8 @@ export class AnomalyReport {
   }
 
   /**
-   * Adds an anomaly to the report. If the report already contains `keptPerNameMax` anomalies of this name, the method
-   * only counts the anomaly, and does not call `evidence`.
+   * Adds an anomaly to the report. The report keeps at most `keptPerNameMax` anomalies with the same name. Above this
+   * limit, the method only counts the anomaly, and does not call `evidence`.
    */
   add(name: LogAnomalyName, evidence: () => AnomalyEvidence): void {
     const count = (this.#counts.get(name) ?? 0) + 1;

@@ -3,7 +3,7 @@
  *
  * The checker knows only the requests and responses of clients. From these, the checker derives the content of the log,
  * and reports contradictions. Jepsen's Kafka workload and Elle use the same method. For n lines and polled values, the
- * checker needs time in proportion to n log n, and memory in proportion to n.
+ * checker needs O(n log n) time and O(n) memory.
  */
 import { ok, refused, type Result } from '../../base/result.ts';
 import { findCycles } from './cycle-anomalies.ts';
@@ -19,7 +19,7 @@ import { findPollAnomalies, findPollJumps, type PollJump } from './poll-anomalie
 import { VersionOrder, type VanishRules } from './version-order.ts';
 
 export interface LogCheckOptions extends VanishRules {
-  /** True if a client read every partition to its end after the last send had ended. */
+  /** True if a client read every partition to its end after all sends had finished. */
   readonly readToTheEnd?: boolean;
   /**
    * Maximum fraction of sends with an unknown outcome. Without this limit, a log that never answers would pass all
@@ -57,7 +57,7 @@ export interface SendCounts {
   readonly ok: number;
   readonly failed: number;
   readonly unknown: number;
-  /** Number of values that a client polled although the outcome of their send is unknown. */
+  /** Number of polled values whose send has an unknown outcome. */
   readonly unknownPolled: number;
 }
 
@@ -132,8 +132,8 @@ function groupByLog(jumps: readonly PollJump[]): ReadonlyMap<ObservedLog, PollJu
 }
 
 /**
- * Reports an anomaly if too many sends have an unknown outcome. The function ignores sends that were in flight when
- * their client crashed, because the log may have answered them.
+ * Reports an anomaly if too many sends have an unknown outcome. A send does not count if its client crashed during the
+ * send, because the log may have answered it.
  */
 function findTooManyUnknown(history: ObservedHistory, unknownShareMax: number, report: AnomalyReport): void {
   const sends = history.operations.filter((each) => each.sends.length > 0 && !history.isCutOff(each));

@@ -26,7 +26,7 @@ export interface DependencyEdge {
   readonly to: number;
   /** One of the constants in `dependencies`. */
   readonly kind: number;
-  /** The polled value, or the later value if the order of two values causes the dependency. */
+  /** The polled value. If the dependency comes from the order of two values, this field contains the later value. */
   readonly via: ObservedValue | undefined;
 }
 
@@ -87,8 +87,8 @@ function tookEffect({ outcome, sends }: LogOperation): boolean {
 }
 
 /**
- * Finds the next value after a value in a partition. The class contains only values with exactly one proven offset,
- * because the order of all other values is unknown.
+ * Finds the successor of a value in a partition. The class ignores a value unless it has exactly one proven offset,
+ * because otherwise its place in the log is unknown.
  */
 class Successors {
   readonly neighbours: readonly ObservedValue[];
@@ -160,7 +160,7 @@ function linkMoments(operations: readonly LogOperation[], edges: DependencyEdge[
   return ended.length;
 }
 
-/** Returns the component number of each node, with Tarjan's algorithm without recursion. */
+/** Returns the component number of each node. Uses an iterative version of Tarjan's algorithm. */
 export function componentsOf(graph: DependencyGraph, kinds: number): Int32Array {
   const { nodes } = graph;
   const component = new Int32Array(nodes).fill(-1);
@@ -241,13 +241,13 @@ export function cycleThrough(
 interface CycleClass {
   readonly name: LogAnomalyName;
   /**
-   * Kinds of edges that the cycle may contain. The cycle begins with an edge of the kind `through`. If `also` is set,
-   * the cycle must also contain an edge of the kind `also`.
+   * Kinds of edges that the cycle may contain. The field `through` is the kind of the first edge. The optional field
+   * `also` is another kind that must occur in the cycle.
    */
   readonly kinds: number;
   readonly through: number;
   readonly also?: number;
-  /** True if only operations with several sends or polls can form such a cycle. */
+  /** True if a cycle of this class requires operations with several sends or polls. */
   readonly needsTransactions: boolean;
 }
 

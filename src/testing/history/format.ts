@@ -22,8 +22,8 @@ export function formatLogHistory(lines: Iterable<HistoryLine>): string {
 }
 
 /**
- * Returns undefined if the value is valid, and otherwise the end of a sentence that begins with the name of the field,
- * such as "must be a string".
+ * Returns undefined if the value is valid. Otherwise returns a phrase such as "must be a string", which follows the
+ * field name in the error message.
  */
 type Check = (value: unknown) => string | undefined;
 
@@ -142,13 +142,13 @@ const everyLine = { t: time, process: position, type: anyText, f: anyText };
 const line = (required: Checks, optional: Checks = {}): Shape => shape({ ...everyLine, ...required }, optional);
 
 /**
- * The fields of a line for each type, such as `invoke`. For polls, the fields also depend on whether the line contains
- * a topic.
+ * Maps each line type, such as `invoke`, to the fields of the line. For polls, the fields also depend on whether the
+ * line contains a topic.
  */
 type Shapes = ReadonlyMap<string, Shape | { readonly withTopic: Shape; readonly without: Shape }>;
 
 /**
- * Returns the fields for operations whose lines all contain the same kind of value. Lines of the types `fail` and
+ * Returns the fields for an operation that has the same kind of value in all its lines. Lines of the types `fail` and
  * `info` can also contain an error.
  */
 function alike(value: Check): Shapes {

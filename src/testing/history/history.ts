@@ -20,10 +20,7 @@ export interface HistoryPartition {
 }
 
 export interface HistoryMoment {
-  /**
-   * Milliseconds since the start of the history. The time of a line is never earlier than the time of the previous
-   * line.
-   */
+  /** Milliseconds since the start of the history. The time never decreases from one line to the next. */
   readonly t: number;
   /**
    * Id of a client, which is a number. A client can have many sends in flight, but only one poll or transaction. After
@@ -35,9 +32,9 @@ export interface HistoryMoment {
 /** Options of a send. Only the `invoke` line contains these options. */
 export interface SendTerms {
   readonly key?: string;
-  /** Default: `all`. With `leader` or `none`, the checker reports a lost record, but the check does not fail. */
+  /** The default is `all`. With `leader` or `none`, the checker reports a lost record, but the check does not fail. */
   readonly acks?: HistoryAcks;
-  /** Default: true. Without idempotence, duplicated and reordered records are only noted anomalies. */
+  /** The default is true. Without idempotence, duplicated and reordered records have only the severity `noted`. */
   readonly idempotent?: boolean;
   /**
    * True if the record is a tombstone, which deletes its key in a compacted topic. Compaction may later delete the
@@ -78,13 +75,13 @@ export type PollLine = HistoryMoment & { readonly f: 'poll' } & (
 export type TransactionSend = HistoryPartition &
   Pick<SendTerms, 'key' | 'tombstone'> & { readonly f: 'send'; readonly value: HistoryValue | LocatedValue };
 /**
- * A poll in a transaction. The `invoke` line contains no result of the poll. The second line contains no result if the
- * transaction failed before the poll.
+ * A poll in a transaction. The `invoke` line never contains the result of the poll. The second line also contains no
+ * result if the transaction failed before the poll.
  */
 export type TransactionPoll = { readonly f: 'poll' } & (PollAnswer | { readonly value?: never });
 
 /**
- * The input of a transaction: all records from the offset `from` to the last record before `offset`. The transaction
+ * The input of a transaction: all records from the offset `from` (inclusive) to `offset` (exclusive). The transaction
  * commits `offset` in the consumer group.
  */
 export type TransactionCommit = CommittedPartition & {
@@ -102,8 +99,8 @@ export type TransactionLine = HistoryMoment &
   };
 
 /**
- * The offset from which the client reads. Default: the previous position of the client in this partition. If the client
- * has no previous position, the default is the start of the partition.
+ * The offset from which the client reads. The default is the previous position of the client in this partition. If the
+ * client has no previous position, the default is the start of the partition.
  */
 export interface AssignedPartition extends HistoryPartition {
   readonly offset?: number;
@@ -120,8 +117,8 @@ export type AssignLine = HistoryMoment &
     readonly value: readonly AssignedPartition[];
   };
 /**
- * After this line, the consumer group decides which partitions the client reads and at which offsets, until the next
- * `assign` line of the client.
+ * After this line, the consumer group chooses the partitions and offsets that the client reads. This lasts until the
+ * client's next `assign` line.
  */
 export type SubscribeLine = HistoryMoment &
   Ending & {

@@ -1,6 +1,6 @@
 /**
- * Finds values that a consumer group has processed twice, or not at all, although its transactions commit the offsets of
- * their input together with their output.
+ * Finds values that a consumer group has processed twice, or not at all. Neither should happen, because the
+ * transactions of the group commit the input offsets together with the output.
  */
 import { quote, type AnomalyReport } from './anomaly.ts';
 import type { ObservedHistory } from './observed-history.ts';
@@ -39,7 +39,7 @@ function checkGroup(
   let before: ProcessedRange | undefined;
   for (const range of committed) {
     if (before !== undefined && range.from < before.to) reportRepeated(before, range, report);
-    // A transaction with an unknown outcome can have processed the values between the ranges `before` and `range`.
+    // A transaction with an unknown outcome may have processed the values between the ranges `before` and `range`.
     else if (before !== undefined && !unknown.some(({ from, to }) => from < range.from && to > (before?.to ?? 0)))
       reportSkipped(before, range, { orders, report });
     if (before === undefined || range.to > before.to) before = range;
@@ -47,8 +47,8 @@ function checkGroup(
 }
 
 /**
- * Returns true if the transaction was certainly committed: it succeeded, or its outcome is unknown and a client polled
- * one of its values.
+ * Returns true if the transaction was certainly committed. A transaction that succeeded was committed. A transaction
+ * with an unknown outcome was committed if a client polled one of its values.
  */
 function isCommitted({ outcome, sends }: LogOperation): boolean {
   return outcome === 'ok' || (outcome === 'unknown' && sends.some(({ isPolled }) => isPolled));

@@ -1,6 +1,6 @@
 /**
  * Finds values that consumers should not have polled, because the send failed or the transaction was not committed.
- * Also finds acknowledged values that are missing in the log.
+ * Also finds acknowledged values that are missing from the log.
  */
 import { quote, type AnomalyReport, type LogAnomalyName } from './anomaly.ts';
 import {
@@ -74,8 +74,8 @@ function reportIntermediate(
 
 // An acknowledged value that no client polled.
 //
-// The value is certainly lost if a consumer polled a later offset without getting the value. If no client polled a
-// later offset, the value is lost only if clients read the partitions to the end.
+// The value is certainly lost if a consumer polled a later offset without getting the value. Otherwise, the value
+// counts as lost only if the clients have read the partitions to the end.
 
 interface Missing {
   readonly value: ObservedValue;
@@ -121,8 +121,8 @@ function missingFrom(order: VersionOrder): readonly Missing[] {
 }
 
 /**
- * Returns true if the log must contain the values of the operation: the operation succeeded, or it is a transaction
- * with an unknown outcome, and a client polled one of its values.
+ * Returns true if the log must contain the values of the operation. This applies to every successful operation. It also
+ * applies to a transaction with an unknown outcome if a client polled one of its values.
  */
 function mustBeInLog({ outcome, f, sends }: LogOperation): boolean {
   return outcome === 'ok' || (outcome === 'unknown' && f === 'txn' && sends.some(({ isPolled }) => isPolled));

@@ -1,6 +1,6 @@
 /**
  * The content of one partition, as far as the history shows it. An offset of a value is *proven* if all in-sync
- * replicas acknowledged the value, or if a client polled the value at this offset; a `Place` is a value with a proven
+ * replicas acknowledged the value, or if a client polled the value at this offset. A `Place` is a value with a proven
  * offset.
  */
 import { assert } from '../../base/assert.ts';
@@ -13,7 +13,7 @@ export interface PartitionRead {
   readonly values: readonly ObservedValue[];
 }
 
-/** The records that a consumer group has processed in a transaction. */
+/** The records that a consumer group processed in a transaction. */
 export interface TransactionInput {
   readonly log: ObservedLog;
   readonly group: string;
@@ -52,7 +52,7 @@ export interface ObservedValue {
   readonly places: Place[];
   acknowledgedOffset: number | undefined;
   isPolled: boolean;
-  /** The highest proven offset of the partition at the start of the send. The value must get a higher offset. */
+  /** The highest proven offset of the partition at the time when the send began. The value must get a higher offset. */
   floor: number;
   floorLine: number;
 }

@@ -11,10 +11,10 @@ import { VersionOrder } from './version-order.ts';
 export interface PollJump {
   readonly log: ObservedLog;
   /**
-   * The part of the history in which the consumer skipped or repeated offsets. `internal`: within one poll or
-   * transaction. `assigned`: between two polls of a consumer without a group. `group`: between two polls of a group
-   * member, possibly because the group changed its position. `commit`: the consumer committed an offset
-   * that differs from its position.
+   * The part of the history in which the consumer skipped or repeated offsets. `internal` means within one poll or
+   * transaction. `assigned` means between two polls of a consumer without a group. `group` means between two polls of a
+   * group member; the group may have changed the member's position. `commit` means that the consumer committed an
+   * offset that differs from its position.
    */
   readonly scope: 'internal' | 'assigned' | 'group' | 'commit';
   readonly process: number;
@@ -34,11 +34,11 @@ interface Position {
 interface Consumer {
   positions: Map<ObservedLog, Position>;
   /**
-   * True if the consumer starts at the first record of each partition that `positions` does not contain. If false, its
-   * position in such a partition is unknown.
+   * This flag applies to each partition that is not in `positions`. If true, the consumer starts at the first record of
+   * the partition. If false, the position of the consumer is unknown.
    */
   fromStart: boolean;
-  /** True if the consumer is a member of a group. The group may change its position between two polls. */
+  /** True if the consumer is a member of a group. The group may change the member's position between two polls. */
   isInGroup: boolean;
 }
 
@@ -124,8 +124,8 @@ function followPoll(
 }
 
 /**
- * Returns the positions of a consumer after an `assign` line. A partition without an offset in this line keeps its
- * position.
+ * Returns the positions of a consumer after an `assign` line. If the line has no offset for a partition, the position
+ * in that partition does not change.
  */
 function assignedPositions(
   consumer: Consumer,
@@ -151,8 +151,8 @@ function followCommit(
   }
 }
 
-// The following functions report consumers that got a value twice, or that skipped a value that another client polled.
-// `loss-anomalies.ts` reports values that no client polled.
+// The following functions report consumers that got a value twice. These functions also report a value that one
+// consumer skipped but another client polled. `loss-anomalies.ts` reports values that no client polled.
 
 const names = {
   internal: { back: 'internal-nonmonotonic-poll', over: 'internal-poll-skip' },

@@ -38,8 +38,8 @@ export function findOffsetAnomalies(order: VersionOrder, report: AnomalyReport):
 }
 
 /**
- * Returns true if the value has two offsets. With acks=leader, this can happen without a fault of the log: the log
- * loses the value after its acknowledgement, and a retry stores the value again.
+ * Returns true if the value has two offsets. With acks=leader, this can happen in a correct log. The log can lose an
+ * acknowledged value, and a retry can store the value again.
  */
 function isTwice({ places, acknowledgedOffset, isPolled }: ObservedValue): boolean {
   return (
@@ -65,10 +65,10 @@ function reportDuplicate(value: ObservedValue, report: AnomalyReport): void {
   });
 }
 
-// The last send of a client, with which the checker compares the next send of this client.
+// The last send of a client. The checker compares the client's next send with it.
 //
-// The log must keep the order of the sends of one producer, even if several sends are in flight. If a client crashes
-// and starts again, it is a new producer, because earlier sends can still be in flight.
+// The log must keep the order of the sends of one producer, even if several sends are in flight. After a crash, a
+// client counts as a new producer, because its earlier sends can still be in flight.
 
 interface LastSend {
   readonly value: ObservedValue;
@@ -99,7 +99,7 @@ export function findSendAnomalies(
   }
 }
 
-/** Reports a value if the log had already stored a value with a higher offset before the client began the send. */
+/** Reports a value if the log had already stored another value at a higher offset before the send began. */
 export function findLateSends(order: VersionOrder, report: AnomalyReport): void {
   const { log } = order;
   for (const value of log.values.values()) {

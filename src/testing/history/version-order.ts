@@ -24,8 +24,8 @@ export class VersionOrder {
   readonly places: readonly Place[];
   readonly conflicts: readonly (readonly Place[])[];
   /**
-   * Values that a consumer must not skip: a client polled the value, its offset is proven, and neither compaction nor
-   * retention can have removed the value.
+   * Values that a consumer must not skip. Each of them was polled by a client, has a proven offset, and cannot have
+   * been removed by compaction or retention.
    */
   readonly lasting: readonly Place[];
   readonly #conflicted = new Set<number>();
@@ -64,15 +64,15 @@ export class VersionOrder {
   /** Returns true if compaction, retention or a request may have deleted the value. */
   mayVanish(value: ObservedValue): boolean {
     const offset = highestOffsetOf(value) ?? value.acknowledgedOffset;
-    // If the offset of the value is unknown, the value may have been deleted with all records before the log start
-    // offset.
+    // A value with an unknown offset may be before the log start offset, so it may have been deleted.
     if (this.#start > 0 && (offset ?? 0) < this.#start) return true;
     const { key, tombstone } = value.terms;
     if (this.#keys === undefined) return false;
     if (tombstone === true) return true;
     const facts = key === undefined ? undefined : this.#keys.get(key);
     if (facts === undefined) return false;
-    // If the offset of another value with the same key is unknown, the other value may be later and replace this value.
+    // Another value with the same key may have an unknown offset. That value could come later in the log and replace
+    // this one.
     const others = facts.unplaced - (value.places.length === 0 ? 1 : 0);
     return others > 0 || facts.highest > (highestOffsetOf(value) ?? -1);
   }
