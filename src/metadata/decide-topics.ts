@@ -187,12 +187,17 @@ export function decideUpdateTopic(image: MetadataImage, command: UpdateTopic, co
   if (!added.ok) return added;
   const reassigned = decideReplicationFactor(image, topic, command.replicationFactor, context);
   if (!reassigned.ok) return reassigned;
+  const configured = configRecords(image, { scope: 'topic', topicId: topic.topicId }, configs);
+  const cleared = changesInSyncMin(configured) ? clearEligible(image, ({ topicId }) => topicId === topic.topicId) : [];
+  // M3: both lists have the same next epoch for a partition, so one record must contain both changes.
+  const changes = new Map(reassigned.value.map((change) => [change.partition, change]));
+  for (const change of cleared)
+    changes.set(change.partition, { ...(changes.get(change.partition) ?? change), eligible: [] });
   const records: MetadataRecord[] = [
-    ...reassigned.value,
+    ...changes.values(),
     ...added.value.map((partition) => ({ type: 'partition-created', topicId: topic.topicId, partition }) as const),
-    ...configRecords(image, { scope: 'topic', topicId: topic.topicId }, configs),
+    ...configured,
   ];
-  if (changesInSyncMin(records)) records.push(...clearEligible(image, ({ topicId }) => topicId === topic.topicId));
   const { topicId: id, name } = topic;
   return ok({ answer: { type: 'topic-updated', topicId: id, name, partitionCount: count.value }, records });
 }

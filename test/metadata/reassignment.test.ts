@@ -81,6 +81,16 @@ describe('a reassignment', () => {
     expect(shape(stage)).toEqual({ replicas: [3, 4], inSync: [3, 4], leader: 3, isMoving: false });
   });
 
+  test('M3: can start together with a change of min.insync.replicas that clears the eligible replicas', () => {
+    const stage = start([1, 2, 3], [{ name: 'min.insync.replicas', value: '3' }]);
+    stage.fence(2);
+    expect(stage.partition('a').eligible).toEqual([2]);
+    const configs = [{ name: 'min.insync.replicas', value: '2' }];
+    expect(stage.request(updateTopic('a', { replicationFactor: 4, configs }))).toMatchObject({ type: 'topic-updated' });
+    expect(shape(stage).isMoving).toBe(true);
+    expect(stage.partition('a').eligible).toEqual([]);
+  });
+
   test('E3: added replicas do not increase the number of in-sync replicas that writes need', () => {
     const stage = start([1]);
     expect(stage.request(updateTopic('a', { replicationFactor: 3 }))).toMatchObject({ type: 'topic-updated' });
