@@ -824,4 +824,22 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/metadata/decide-topics.test.ts'],
     breaks: /configs cannot fill the metadata/,
   },
+  {
+    id: 'SEC100',
+    bug: 'any error during a stream of responses ends the node',
+    file: 'src/api/server/methods.ts',
+    find: 'if (fault instanceof InvariantError) host.onBug(fault);',
+    replace: 'host.onBug(fault);',
+    tests: ['test/api/server/service-table.test.ts'],
+    breaks: /an error during a stream of responses ends only the call/,
+  },
+  {
+    id: 'SEC101',
+    bug: 'a record with millions of headers blocks the node that reads it',
+    file: 'src/api/record/render.ts',
+    find: 'cursor.headerCount > headersMax',
+    replace: 'cursor.headerCount < 0',
+    tests: ['test/api/record/record-pages.test.ts'],
+    breaks: /very many empty headers/,
+  },
 ];

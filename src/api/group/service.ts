@@ -254,7 +254,7 @@ class GroupWatch implements ResponseSender {
     this.#timer = undefined;
     if (this.#isChecking || !this.#call.canReply) return;
     this.#isChecking = true;
-    this.#check().catch(this.#call.onBug);
+    this.#check().catch(this.#call.onFault);
   }
 
   async #check(): Promise<void> {

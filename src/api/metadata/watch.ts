@@ -216,7 +216,7 @@ export class MetadataWatches {
 
   readonly method = serverStreamMethod(watchMetadataRequestCodec, (call) => {
     const watch = new MetadataWatch(call, () => this.#watches.delete(watch));
-    this.#begin(watch).catch(call.onBug);
+    this.#begin(watch).catch(call.onFault);
     return watch;
   });
 

@@ -58,7 +58,7 @@ class MetadataRecordSender implements ResponseSender {
   }
 
   onRoom(): void {
-    const { canReply, context, request, onBug } = this.#call;
+    const { canReply, context, request, onFault } = this.#call;
     if (this.#isReading) return;
     if (this.#records.isClosed) return this.#call.refuse(stopping);
     if (!canReply) return;
@@ -73,7 +73,7 @@ class MetadataRecordSender implements ResponseSender {
     this.#sendNext().then(() => {
       this.#isReading = false;
       this.onRoom();
-    }, onBug);
+    }, onFault);
   }
 
   onEnd(): void {

@@ -191,7 +191,7 @@ class RecordStream implements ResponseSender, OpenStream {
   }
 
   begin(): void {
-    const { context, onBug } = this.#call;
+    const { context, onFault } = this.#call;
     findReadRanges(this.#options, context, this.#query.request).then((ranges) => {
       this.#isBusy = false;
       if (!ranges.ok) return this.refuse(ranges.problem);
@@ -200,7 +200,7 @@ class RecordStream implements ResponseSender, OpenStream {
       this.#rangesOpen = ranges.value.length;
       for (const range of ranges.value) this.#continue(range, true);
       this.onRoom();
-    }, onBug);
+    }, onFault);
   }
 
   onRoom(): void {
@@ -257,7 +257,7 @@ class RecordStream implements ResponseSender, OpenStream {
 
   /** Calls take turns, because searches and decompression use much processor time. */
   #sendInTurn(pending: PendingBatches): void {
-    const { context, onBug } = this.#call;
+    const { context, onFault } = this.#call;
     const { limiter, matches } = this.#query;
     this.#isBusy = true;
     const send = (): boolean => {
@@ -267,7 +267,7 @@ class RecordStream implements ResponseSender, OpenStream {
     limiter.run(context.peer, send).then(() => {
       this.#isBusy = false;
       this.onRoom();
-    }, onBug);
+    }, onFault);
   }
 
   #continue(range: PartitionReadRange, hasMore: boolean): void {
@@ -295,7 +295,7 @@ class RecordStream implements ResponseSender, OpenStream {
         }
         this.onRoom();
       })
-      .catch(this.#call.onBug);
+      .catch(this.#call.onFault);
   }
 
   /** Waits for new records without keeping them, so that a waiting partition needs little memory. */
@@ -305,7 +305,7 @@ class RecordStream implements ResponseSender, OpenStream {
       // If the wait for new records fails, the next read of the partition handles the error.
       this.#continue(range, !read.ok || read.value.ownedBatches.length > 0);
       this.onRoom();
-    }, this.#call.onBug);
+    }, this.#call.onFault);
   }
 
   async #onProblem(range: PartitionReadRange, problem: ApiProblem): Promise<void> {

@@ -129,9 +129,10 @@ function findJson(text: string): { readonly json: JsonValue } | string {
   } catch {
     return 'the value is not JSON';
   }
+  // This check comes first, because `JSON.stringify` would overflow the stack.
+  if (depthOf(text) > jsonDepthMax) return `the value is JSON with more than ${jsonDepthMax} nested levels`;
   if (halfCharacter.test(JSON.stringify(json)))
     return 'the value contains half of a UTF-16 surrogate pair, which protobuf cannot encode';
-  if (depthOf(text) > jsonDepthMax) return `the value is JSON with more than ${jsonDepthMax} nested levels`;
   return hasInexactNumber(text)
     ? 'the value contains a number that a 64-bit floating-point number cannot store'
     : { json };
@@ -191,6 +192,11 @@ const decompression: DecompressionLimits = { freeBytes: 12 * mebibyte, ratioMax:
 const decompressedBytesMax = mebibyte;
 /** A search pauses after this many non-matching records, so that it does not block the event loop. */
 const mismatchesMax = 10_000;
+/** A small compressed batch can contain millions of empty headers, and each header becomes an object. */
+const headersMax = 10_000;
+/** Each field counts with this additional size, so that empty records and empty headers also fill a page. */
+const fieldOverheadBytes = 8;
+const useConsumer = 'read the record with a consumer, for example: odradek consume';
 
 export interface RecordPageOptions {
   readonly rendering: RenderingName;
@@ -261,6 +267,11 @@ export class RecordPages {
       }
       if (!this.#isInRange(cursor)) continue;
       this.#range.next = offsetAfter(cursor.offset, 1);
+      if (cursor.headerCount > headersMax) {
+        const why = `the record has ${cursor.headerCount} headers, and a response can contain ${headersMax}; ${useConsumer}`;
+        unreadable.push(this.#skipped({ firstOffset: cursor.offset, lastOffset: cursor.offset, why }));
+        continue;
+      }
       if (matches?.(cursor) === false) {
         mismatches += 1;
         continue;
@@ -269,7 +280,7 @@ export class RecordPages {
       const completeBytes = sizes.reduce((sum, size) => sum + size, 0);
       const sizeBytes = Math.min(completeBytes, recordBytesMax);
       if (sizeBytes > responseBytesMax) {
-        const why = `the record has ${sizeBytes} bytes, and a response can contain ${responseBytesMax}; read the record with a consumer, for example: odradek consume`;
+        const why = `the record has ${sizeBytes} bytes, and a response can contain ${responseBytesMax}; ${useConsumer}`;
         unreadable.push(this.#skipped({ firstOffset: cursor.offset, lastOffset: cursor.offset, why }));
         continue;
       }
@@ -277,7 +288,7 @@ export class RecordPages {
       const fieldBytesMax = isComplete ? Infinity : findFieldBytesMax(sizes, recordBytesMax);
       const record = renderRecord(this.#range.partition, cursor, { rendering, fieldBytesMax });
       records.push(isComplete ? record : { ...record, completeBytes });
-      bytes += sizeBytes;
+      bytes += sizeBytes + fieldOverheadBytes * sizes.length;
     }
     const isAtEnd = this.#range.isOver || (this.#cursor === undefined && this.#batches.length === 0);
     return records.length + unreadable.length === 0 && isAtEnd ? undefined : { records, unreadable };

@@ -49,8 +49,7 @@ export function unaryMethod<Request, Reply>(
         return outcome.ok ? ok([reply.encode(outcome.value)]) : outcome;
       } catch (fault) {
         if (fault instanceof InvariantError) throw fault;
-        host.eventLog.emit('error', 'request failed', { method: context.method, clientId: context.clientId, fault });
-        return refused(internal(context.method));
+        return refused(reportFault(host, context, fault));
       }
     };
     const accept = acceptUnary(async (_call, ownedRequest) => {
@@ -80,7 +79,9 @@ export function malformed(method: string, why: string): ApiProblem {
   };
 }
 
-function internal(method: string): ApiProblem {
+/** Logs an unexpected error, and returns the error for the client. */
+function reportFault({ eventLog }: ServiceHost, { method, clientId }: RequestContext, fault: unknown): ApiProblem {
+  eventLog.emit('error', 'request failed', { method, clientId, fault });
   return {
     error: 'internal',
     message: `${method} failed because of a fault in this node; search the log of the node for "request failed"`,
@@ -138,15 +139,18 @@ function incomplete(method: string): ApiProblem {
 export class StreamedCall<Request> {
   readonly context: RequestContext;
   readonly request: Request;
-  /** Called when a bug was found. The function ends the process. */
-  readonly onBug: ServiceHost['onBug'];
+  /** Ends the call with the status INTERNAL after an unexpected error. An InvariantError ends the process. */
+  readonly onFault: (fault: unknown) => void;
   readonly #stream: AdmittedCall['stream'];
   #isOpen = true;
 
-  constructor({ context, stream }: AdmittedCall, request: Request, { onBug }: ServiceHost) {
+  constructor({ context, stream }: AdmittedCall, request: Request, host: ServiceHost) {
     this.context = context;
     this.request = request;
-    this.onBug = onBug;
+    this.onFault = (fault) => {
+      if (fault instanceof InvariantError) host.onBug(fault);
+      this.refuse(reportFault(host, context, fault));
+    };
     this.#stream = stream;
   }
 

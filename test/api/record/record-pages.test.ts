@@ -71,3 +71,22 @@ test('small compressed batches share a reply', () => {
   const batches = Array.from({ length: 10 }, () => batchOf(plainRecords(20), {}, 'zstd'));
   expect(allOf(pagesOf(batches)).map(({ records }) => records.length)).toEqual([200]);
 });
+
+test('a value with thousands of nested levels is returned as text instead of JSON', () => {
+  const value = '['.repeat(10_000) + ']'.repeat(10_000);
+  const [reply] = allOf(pagesOf([batchOf([{ key: null, value, timestampMs: 1 }], {}, 'none')], { rendering: 'json' }));
+  expect(reply?.records[0]?.notRendered).toEqual([expect.stringContaining('more than 30 nested levels')]);
+});
+
+test('a record with very many empty headers is skipped before a search reads its headers', () => {
+  const headers = Array.from({ length: 10_001 }, () => ({ name: '', value: null }));
+  const batch = batchOf([{ key: null, value: null, headers, timestampMs: 1 }], {}, 'zstd');
+  expect(allOf(pagesOf([batch], { matches: () => expect.unreachable() }))).toMatchObject([
+    { records: [], unreadable: [{ message: expect.stringContaining('10001 headers') }] },
+  ]);
+});
+
+test('empty records are divided into several responses', () => {
+  const records = Array.from({ length: 10_000 }, () => ({ key: null, value: null, timestampMs: 1 }));
+  expect(allOf(pagesOf([batchOf(records, {}, 'zstd')])).length).toBeGreaterThan(1);
+});

@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
-import { assert, FaultError } from '../../../src/base/assert.ts';
+import { assert, FaultError, InvariantError } from '../../../src/base/assert.ts';
 import { ok, refused } from '../../../src/base/result.ts';
 import type { Method, Service } from '../../../src/api/server/services.ts';
 import type { RequestContext } from '../../../src/api/server/request-context.ts';
 import {
   requestArrivalMsMax,
   requestBytesMaxDefault,
+  serverStreamMethod,
   unaryMethod,
   type UnaryOutcome,
 } from '../../../src/api/server/methods.ts';
@@ -143,6 +144,16 @@ test('an error in a request decoder ends the call with INTERNAL, and does not en
   const { status } = await server.callUnary(path, hello);
   expect(server.host.bugs).toEqual([]);
   expect(detailsOf(status).reason).toBe('INTERNAL');
+});
+
+test('an error during a stream of responses ends only the call, unless an invariant is violated', async () => {
+  const faults = [new RangeError('Maximum call stack size exceeded'), new InvariantError('broken', {})];
+  const Echo = serverStreamMethod(healthRequestCodec, (call) => void call.onFault(faults.shift()));
+  const server = new TestServer([{ ...echo(), methods: { Echo } }]);
+  expect(detailsOf((await server.callUnary(path, hello)).status).reason).toBe('INTERNAL');
+  expect(server.host.bugs).toEqual([]);
+  await server.callUnary(path, hello);
+  expect(server.host.bugs).toHaveLength(1);
 });
 
 test('an invariant violation in a handler reaches the host', async () => {
