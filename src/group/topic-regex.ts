@@ -175,7 +175,7 @@ class Parser {
     const flags = this.#take(/\?([imsU]*)(?:-([imsU]+))?([:)])/y);
     if (flags?.[1]?.includes('i') === true) this.#ignoresCase = true;
     if (flags?.[2]?.includes('i') === true) this.#ignoresCase = false;
-    // Flags without a group, such as (?i), apply to the rest of the surrounding group.
+    // Flags that stand alone, such as (?i), apply until the end of the enclosing group.
     if (flags?.[3] === ')') return (next) => next;
     if (flags === undefined && this.#take(/\?P?<\w+>/y) === undefined && this.#take(/\?/y) !== undefined)
       throw new SyntaxProblem('contains an unknown kind of group after (?');

@@ -140,7 +140,7 @@ interface Codec {
 interface FieldContext {
   readonly version: number;
   readonly isFlexible: boolean;
-  /** Path of the field for errors: the names of the enclosing structs and the name of the field. */
+  /** Error messages show this path. It contains the names of the enclosing structs, and the name of the field. */
   readonly path: string;
 }
 

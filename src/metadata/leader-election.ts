@@ -223,7 +223,7 @@ function changeOnReturn(
 }
 
 /**
- * Elects a failed replica again if this replica is still in sync, and no eligible leader replica (ELR) can replace it.
+ * Elects a failed replica again if it is still in the in-sync set and no eligible leader replica (ELR) can replace it.
  */
 function requestReelection(image: MetadataImage, partition: PartitionImage): PartitionChange | undefined {
   const { inSync, eligible, failed } = partition;

@@ -22,7 +22,7 @@ export interface PeerCluster {
   /** Creates a topic for one load, with one replica per server. */
   makeTopic(name: string): Promise<Omit<ClientPlan, 'topic'>>;
   /**
-   * Returns the rates of the bench tool of this log in records of 100 bytes per second. The function is undefined if
+   * Returns the rates of the bench tool of this log in records of 100 bytes per second. This field is undefined if
    * the log has no bench tool.
    */
   readonly ownTool?: ((topic: string, seconds: number) => Promise<readonly number[]>) | undefined;

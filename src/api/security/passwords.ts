@@ -20,7 +20,7 @@ interface PasswordsOptions {
   readonly metadata: Pick<MetadataClient, 'find'>;
   readonly clock: Clock;
   readonly audit: AuditLog;
-  /** Returns true for a revoked user. The function is undefined if the node has no list of revoked names. */
+  /** Returns true for a revoked user. This field is undefined if the node has no list of revoked names. */
   readonly isRevoked: ((identity: Identity) => boolean) | undefined;
 }
 

@@ -71,7 +71,7 @@ export interface CompactionRequest {
   readonly secret: FingerprintSecret;
   readonly remembered: ReadonlySet<number>;
   /**
-   * Returns true if the batch belongs to an aborted transaction. The function is undefined if the log contains no
+   * Returns true if the batch belongs to an aborted transaction. This field is undefined if the log contains no
    * transactions.
    */
   readonly isAborted?: ((producerId: number, baseOffset: number) => boolean) | undefined;

@@ -32,7 +32,7 @@ export interface LogOptions {
   readonly random: SimulatedRandom;
   /** If true, a failure of the log ends its process. Otherwise the process continues and opens the log again. */
   readonly exitsOnFault: boolean;
-  /** Flips a bit in a file below a path. The function is undefined if the scenario flips no bits. */
+  /** Flips a bit in a file below a path. This field is undefined if the scenario flips no bits. */
   readonly flip: ((path: string) => readonly FlippedBit[]) | undefined;
 }
 
