@@ -414,7 +414,7 @@ browserTest('a user sets configs of the cluster and of a broker, and cancels a r
   const rate = 'leader.replication.throttled.rate';
   const move = (brokerIds: readonly number[]): Promise<unknown> =>
     call('ClusterService/AlterPartitionReassignments', { name: 'moving', partitions: [{ partition: 0, brokerIds }] });
-  await call('TopicService/CreateTopic', { topic: { name: 'moving', partitionCount: 1, replicationFactor: 1 } });
+  await call('TopicService/CreateTopic', { topic: { name: 'moving', assignments: [{ brokerIds: [1] }] } });
   for (let count = 0; count < 4; count += 1) await publish('moving', ['x'.repeat(900_000)]);
   await tab.goTo('operations/configs');
   // With this rate, the reassignment cannot end during the test.
