@@ -600,12 +600,6 @@ browserTest(
   'a user drains a broker, and removes the node from the quorum and the cluster',
   async () => {
     const { page } = tab;
-    await tab.goTo('quorum');
-    await page.getByRole('button', { name: 'Remove voter 4' }).click();
-    await tab.see('The quorum will have 3 voters. It will stop when 2 voters fail.');
-    await page.keyboard.press('Escape');
-    await tab.fillDialog('Remove voter', {}, 'Remove voter 4');
-    await tab.see('Node 4 is no longer a voter.');
     await call('TopicService/CreateTopic', { topic: { name: 'everywhere', partitionCount: 1, replicationFactor: 4 } });
     await tab.goTo('brokers');
     await page.getByRole('button', { name: 'Drain broker 4' }).click();
@@ -621,6 +615,13 @@ browserTest(
     await tab.see('Broker 4 is no longer draining.');
     await tab.fillDialog('Drain broker', {}, 'Drain broker 4');
     await page.locator('button[aria-label="Remove broker 4"][aria-disabled=false]').waitFor({ timeout: 30_000 });
+    await tab.goTo('quorum');
+    await page.getByRole('button', { name: 'Remove voter 4' }).click();
+    await tab.see('The quorum will have 3 voters. It will stop when 2 voters fail.');
+    await page.keyboard.press('Escape');
+    await tab.fillDialog('Remove voter', {}, 'Remove voter 4');
+    await tab.see('Node 4 is no longer a voter.');
+    await tab.goTo('brokers');
     await tab.fillDialog('Remove broker', {}, 'Remove broker 4');
     await tab.see('Broker 4 was removed.');
     await eventually(() => tab.rowsOf('Brokers').count()).toBe(3);

@@ -207,6 +207,7 @@ function RemoveButton({ quorum: { voters = [] }, voter, reload }: RemoveButtonPr
             The quorum will have {countOf(remaining, 'voter')}. It will stop when{' '}
             {fatalCount === 1 ? 'one voter fails' : `${fatalCount} voters fail`}.
           </p>
+          <p>If the node is also a broker, drain it first. The broker stops working when its voter is removed.</p>
         </FormDialog>
       )}
     </DialogButton>
