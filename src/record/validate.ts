@@ -133,6 +133,9 @@ function findCountProblem(header: BatchHeader): ProduceBatchProblem | undefined 
     : { type: 'wrong-count', recordCount, lastOffsetDelta };
 }
 
+/** Indexes and checkpoints store a timestamp plus one, and this sum must still be an exact number. */
+const producedTimestampMsMax = 2 ** 52;
+
 /**
  * Checks the timestamps of a batch. A record must not have a timestamp far in the future. Otherwise, retention would
  * never delete its segment, and every lookup by a recent timestamp would find this record.
@@ -140,7 +143,7 @@ function findCountProblem(header: BatchHeader): ProduceBatchProblem | undefined 
 function findTimestampProblem(header: BatchHeader, { producerTimes }: ProduceRules): ProduceBatchProblem | undefined {
   const { baseTimestampMs, maxTimestampMs } = header;
   // A comparison with NaN is false, so this check also rejects NaN.
-  if (!(baseTimestampMs >= 0 && baseTimestampMs <= maxTimestampMs))
+  if (!(baseTimestampMs >= 0 && baseTimestampMs <= maxTimestampMs && maxTimestampMs <= producedTimestampMsMax))
     return { type: 'wrong-times', baseTimestampMs, maxTimestampMs };
   if (producerTimes === undefined) return undefined;
   const { nowMs, aheadMsMax, behindMsMax } = producerTimes;

@@ -107,6 +107,7 @@ describe('a produced batch is rejected', () => {
     expect(withTimes(-1n, now)).toMatchObject({ type: 'wrong-times' });
     expect(withTimes(-1n, -1n)).toMatchObject({ type: 'wrong-times' });
     expect(withTimes(now, 2n ** 62n)).toMatchObject({ type: 'wrong-times' });
+    expect(withTimes(now, 2n ** 53n - 1n, { producerTimes: undefined })).toMatchObject({ type: 'wrong-times' });
     expect(withTimes(now, now + 3_600_000n)).toBeUndefined();
     expect(withTimes(now, now + 3_600_001n)).toMatchObject({ type: 'time-out-of-bounds', nowMs: someTimeMs });
     expect(withTimes(0n, 0n)).toBeUndefined();

@@ -232,7 +232,7 @@ export function batchProblem(refusal: ProduceBatchProblem): PartitionError {
       return {
         error: 'invalid-timestamp',
         message:
-          'the timestamps of the batch are invalid: the first timestamp is negative or later than the last timestamp; correct the timestamps',
+          'the timestamps of the batch are invalid: a timestamp is negative or above 2^52, or the first timestamp is later than the last timestamp; correct the timestamps',
       };
     case 'reserved-attributes':
     case 'broker-attributes':
