@@ -274,7 +274,8 @@ export class BrokerLifecycle implements StateMachine<BrokerLifecycleEvent, Broke
       phase.isRequestPending = true;
       assert(this.#registration !== undefined, 'only a registered broker may transfer leaderships');
       const { brokerEpoch } = this.#registration;
-      const requestId = `${this.#options.incarnation}-hand-over`;
+      // Clients know the incarnation, but cannot use a colon in their request ids.
+      const requestId = `${this.#options.incarnation}:hand-over`;
       this.#effects.push({ type: 'transfer-leaderships', requestId, brokerEpoch });
     }
     return this.#heartbeatWhenDue(false);
