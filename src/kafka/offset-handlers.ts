@@ -275,7 +275,8 @@ function fetchedTopic(
       const negative = offset === 0 ? negativeOffsetNote.exec(note)?.[1] : undefined;
       return {
         partitionIndex,
-        committedOffset: negative === undefined ? offset : Number(negative),
+        // A client can also commit such a note directly, with any number of digits.
+        committedOffset: negative === undefined ? offset : Math.max(Number(negative), Number.MIN_SAFE_INTEGER),
         committedLeaderEpoch: leaderEpoch,
         metadata: negative === undefined ? note : '',
         errorCode,

@@ -375,6 +375,16 @@ test('a client reads the negative offset that it has committed', async () => {
   }
 });
 
+test('a note that looks like a very large negative offset does not end the broker', async () => {
+  const client = await connect();
+  const partitions = [{ partitionIndex: 0, committedOffset: 0, committedMetadata: 'Kafka offset -99999999999999999' }];
+  const topics = [{ name: 'orders', topicId: noId, partitions }];
+  await client.call(groups.offsetCommitApi, 9, { ...commitRequest('forged', simpleConsumer, 0), topics });
+  const asked = { groupId: 'forged', topics: null };
+  const fetched = await client.call(groups.offsetFetchApi, 9, { groupId: '', topics: [], groups: [asked] });
+  expect(fetched.groups[0]?.topics[0]?.partitions).toMatchObject([{ committedOffset: Number.MIN_SAFE_INTEGER }]);
+});
+
 test('a commit has an error for each partition that cannot be committed', async () => {
   const client = await connect();
   const partition = (partitionIndex: number, committedMetadata = '') => ({
