@@ -331,8 +331,9 @@ async function alterQuotas(
     const user = entityName ?? everyUser;
     const none = { user, produceBytesPerSecond: undefined, fetchBytesPerSecond: undefined };
     const changes: Partial<Record<keyof Quota, number | undefined>> = {};
+    // Operators use the largest 64-bit number for an unlimited rate.
     for (const { key, value, remove } of ops)
-      changes[quotaKeys[key as QuotaKey]] = remove ? undefined : Math.floor(value);
+      changes[quotaKeys[key as QuotaKey]] = remove ? undefined : Math.min(Math.floor(value), Number.MAX_SAFE_INTEGER);
     const quota = { ...(image.value.quotas.get(user) ?? none), ...changes, user };
     return validateOnly ? ok(undefined) : change(call, { type: 'set-quota', quota });
   });

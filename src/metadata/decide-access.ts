@@ -62,7 +62,7 @@ export function decideUpdateCredentials(
   }
   const { credentialsMax } = metadataLimits;
   const isNew = credentials.filter((credential) => !image.credentials.has(credentialKey(credential)));
-  if (image.credentials.size + isNew.length > credentialsMax)
+  if (Math.max(image.credentials.size + isNew.length, credentials.length + removed.length) > credentialsMax)
     return refused({ type: 'limit-reached', limit: 'credentialsMax', max: credentialsMax });
   return ok({
     answer: { type: 'access-updated' },
@@ -97,6 +97,9 @@ export function decideSetQuota(image: MetadataImage, { quota }: SetQuota): Decis
   const { quotasMax, quotaBytesPerSecondMin: min } = metadataLimits;
   if (user !== everyUser && !isUserName(user))
     return refused({ type: 'invalid', field: 'user', why: invalidUserName(user) });
+  const limits = [produceBytesPerSecond, fetchBytesPerSecond, requestsPerSecond, connectionsMax];
+  if (!limits.every((limit) => limit === undefined || Number.isSafeInteger(limit)))
+    return refused({ type: 'invalid', field: 'quota', why: 'a limit must be a whole number below 2^53' });
   if (Math.min(produceBytesPerSecond ?? min, fetchBytesPerSecond ?? min) < min)
     return refused({ type: 'invalid', field: 'quota', why: `a limit must be at least ${min} bytes per second` });
   if (Math.min(requestsPerSecond ?? 1, connectionsMax ?? 1) < 1)

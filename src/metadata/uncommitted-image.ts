@@ -157,7 +157,7 @@ export class UncommittedImage {
 
   append(records: readonly MetadataRecord[], answered: AnsweredRequest | undefined, callIds: number[]): void {
     const batch = this.#batchFor(records);
-    batch.records.push(...records);
+    for (const record of records) batch.records.push(record);
     if (answered === undefined) return;
     const request = { answered, callIds };
     batch.requests.push(request);

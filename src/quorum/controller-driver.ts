@@ -167,8 +167,12 @@ export class ControllerDriver implements LeaderOnlyService {
         });
       case 'propose': {
         const { batchId, batch } = effect;
+        const ownedBytes = batchCodec.encode(batch);
+        // After the commit, an unreadable entry would stop all nodes, and again at each start.
+        const decoded = batchCodec.decode(ownedBytes);
+        assert(decoded.ok, 'the controller must propose only entries that nodes can read', () => ({ ...decoded }));
         return quorum
-          .propose(batchCodec.encode(batch))
+          .propose(ownedBytes)
           .then((reply) => ({ type: 'batch-ended', batchId, end: outcomeOfBatch(reply) }));
       }
       case 'confirm':

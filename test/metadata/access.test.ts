@@ -150,6 +150,19 @@ describe('commands for ACLs and passwords', () => {
     });
   });
 
+  test('quotas that a record cannot contain are rejected', () => {
+    for (const produceBytesPerSecond of [2 ** 53, Number.NaN, Infinity]) {
+      const quota = { user: 'alice', produceBytesPerSecond, fetchBytesPerSecond: undefined };
+      expect(stageAt(6).request({ type: 'set-quota', quota })).toMatchObject({ type: 'invalid', field: 'quota' });
+    }
+  });
+
+  test('a command cannot remove more passwords than a cluster can have', () => {
+    const removed = Array.from({ length: 10_001 }, () => credential);
+    const refusal = { type: 'limit-reached', limit: 'credentialsMax' };
+    expect(stageAt(6).request({ type: 'update-credentials', credentials: [], removed })).toMatchObject(refusal);
+  });
+
   test('password hashes with few iterations or of a wrong length are rejected', () => {
     const stage = stageAt(6);
     for (const invalid of [{ iterations: 1 }, { storedKey: new Uint8Array(31) }, { salt: new Uint8Array(0) }])
