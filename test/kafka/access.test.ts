@@ -15,7 +15,7 @@ import { servedApis } from '../../src/kafka/apis.ts';
 import { decodeResponse, encodeRequest } from '../../src/kafka/codec.ts';
 import { acceptKafka } from '../../src/kafka/connection.ts';
 import type { KafkaContext } from '../../src/kafka/handler.ts';
-import { initProducerIdApi, produceApi } from '../../src/kafka/messages/data.ts';
+import { fetchApi, initProducerIdApi, produceApi } from '../../src/kafka/messages/data.ts';
 import { findCoordinatorApi } from '../../src/kafka/messages/groups.ts';
 import { metadataApi } from '../../src/kafka/messages/metadata.ts';
 import { createAclsApi, saslAuthenticateApi, saslHandshakeApi } from '../../src/kafka/messages/security.ts';
@@ -852,4 +852,27 @@ test('a producer that is far above its quota waits, also on a new connection, an
   expect(await produceOnNewConnection()).toEqual({ errorCodes: [0], seconds: 18 });
   await setQuota({ user: 'alice' });
   await changeAcls('write topic', 'removed');
+});
+
+test('a waiting fetch returns no records that are written after its user has lost the permission', async () => {
+  await changeAcls('read topic', 'added');
+  const client = connectAs(alice);
+  const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1_000_000 }];
+  const wait = { sessionEpoch: -1, maxWaitMs: 5_000, minBytes: 1_000_000 };
+  const request = { ...requestFor(fetchApi, fetchApi.request), ...wait, topics: [{ topic: 'orders', partitions }] };
+  client.stream.send(encodeRequest(fetchApi, { version: 12, correlationId: 1, clientId: 'test' }, request as never));
+  await cluster.run(1_000);
+  expect(client.messages).toEqual([]);
+  await changeAcls('read topic', 'removed');
+  await cluster.run(5_000, () => client.messages.length > 0);
+  expect(errorCodesIn(decodeResponse(fetchApi, 12, client.messages[0] ?? new Uint8Array(0)))).toContain(29);
+});
+
+test('a quota above the largest exact number is stored as this number', async () => {
+  const entity = [{ entityType: 'user', entityName: 'grace' }];
+  const setRate = async (value: number) => {
+    const entries = [{ entity, ops: [{ key: 'producer_byte_rate', value, remove: false }] }];
+    return errorCodesIn(await ask(admin, 'AlterClientQuotas', 1, { entries, validateOnly: false }));
+  };
+  expect([await setRate(2 ** 63), await setRate(Number.NaN)]).toEqual([[0], [42]]);
 });

@@ -131,8 +131,9 @@ async function fetchWhenReady(call: LogCall, request: FetchRequest): Promise<Par
   const { clock, context, readLimiter } = call;
   const isCancelled = (): boolean => context.cancelled.aborted;
   const searchLimit = newSearchLimit(isCancelled);
-  const readNow = () => readLimiter.run(context.peer, () => readPartitions(call, request, searchLimit));
-  const first = await readNow();
+  const readNow = (current: LogCall) =>
+    readLimiter.run(context.peer, () => readPartitions(current, request, searchLimit));
+  const first = await readNow(call);
   const waitMs = Math.min(request.maxWaitMs, waitMsMax);
   const missingBytes = Math.max(1, request.bytesMin) - fetchedBytes(first);
   const hasProblem = first.some(({ problem }) => problem !== undefined);
@@ -154,7 +155,9 @@ async function fetchWhenReady(call: LogCall, request: FetchRequest): Promise<Par
   await Promise.race(waiting.map(({ outcome }) => outcome));
   context.cancelled.removeEventListener('abort', cancel);
   cancel();
-  return isCancelled() ? first : readNow();
+  // The ACLs may have changed during the wait.
+  const host = call.find();
+  return isCancelled() || !host.ok ? first : readNow({ ...call, host: host.value });
 }
 
 /** The response contains the first batch even if this batch is larger than the maximum response size. */
