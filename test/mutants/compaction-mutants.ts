@@ -63,7 +63,7 @@ const plans: readonly Plan[] = [
     bug: 'a pass that ran out of memory for keys counts as a pass over the whole log',
     file: 'src/storage/compaction/compaction.ts',
     find: "if (stored === 'some') end = offset(",
-    replace: 'if (header.baseOffset < 0) end = offset(',
+    replace: "if (stored === 'some') end = upTo; else if (header.baseOffset < 0) end = offset(",
     breaks: /a compaction pass with a full/,
   },
   {

@@ -162,8 +162,13 @@ function logOutcome(eventLog: EventLog, key: Readonly<Record<string, unknown>>, 
   if (outcome.type === 'disk-refused')
     eventLog.emit('warn', 'could not compact a log; the broker will retry', { ...key, cause: String(outcome.cause) });
   if (outcome.type !== 'compacted') return;
-  const { upTo, bytesBefore, bytesAfter, unreadable } = outcome;
+  const { upTo, bytesBefore, bytesAfter, unreadable, oversized } = outcome;
   eventLog.emit('debug', 'compacted a log', { ...key, upTo, bytesBefore, bytesAfter });
   for (const { firstOffset, lastOffset, why } of unreadable)
     eventLog.emit('warn', 'compaction kept unreadable records', { ...key, firstOffset, lastOffset, why });
+  for (const baseOffset of oversized)
+    eventLog.emit('warn', 'compaction kept a batch that would grow too much; later tombstones may not expire', {
+      ...key,
+      baseOffset,
+    });
 }

@@ -5,6 +5,7 @@
  * - For each key, compaction keeps the last record that does not belong to an aborted transaction.
  * - Compaction keeps a tombstone (a record without a value) until its retention time has passed.
  * - Compaction keeps records without a key.
+ * - Compaction keeps a whole batch if the filtered batch would be too large (`filteredBytesMax`).
  */
 import { assert } from '../../base/assert.ts';
 import { coordinatorPartitionOf, producerId } from '../../base/ids.ts';
@@ -19,6 +20,7 @@ import {
 import type { RecordCursor, UnreadableRecords } from '../../record/cursor.ts';
 import { BatchHeader } from '../../record/header.ts';
 import { readMarker } from '../../record/marker.ts';
+import { segmentBytesLimit } from '../segment/header-checksums.ts';
 
 export interface CompactionFilter {
   /**
@@ -36,6 +38,24 @@ export interface CompactionFilter {
   readonly markers: MarkerFilter;
   readonly onTombstone: (at: Offset) => void;
   readonly onUnreadable: (problem: UnreadableRecords) => void;
+  /** Reports a batch that keeps all its records, because the filtered batch would be too large. */
+  readonly onOversized: (baseOffset: Offset) => void;
+}
+
+const growthFactorMax = 4;
+const extraGrowthBytes = 4096;
+/** The highest value of `max.message.bytes`. Consumers and followers may be unable to receive a larger batch. */
+const messageBatchBytesMax = 8 * 1024 * 1024 - 64 * 1024;
+
+/**
+ * Returns the maximum size of a batch after filtering. A batch can grow although it loses records, because the producer
+ * may compress better than the broker. `groupBytes` is the size of the original segments that become one segment. Each
+ * batch gets a proportional share of the largest possible segment, so the compacted segment cannot overflow.
+ */
+export function filteredBytesMax(batchBytes: number, groupBytes: number): number {
+  const shareBytes = Math.floor(batchBytes * (segmentBytesLimit / groupBytes));
+  const grownBytes = batchBytes * growthFactorMax + extraGrowthBytes;
+  return Math.max(batchBytes, Math.min(grownBytes, shareBytes, messageBatchBytesMax));
 }
 
 export type CompactedBatch =
@@ -50,10 +70,12 @@ export class BatchCompaction {
   readonly #header: BatchHeader;
   readonly #borrowedBatch: Uint8Array;
   readonly #rules: CompactionFilter;
+  readonly #bytesMax: number;
   #filter: BatchFilter | undefined;
 
-  constructor(header: BatchHeader, borrowedBatch: Uint8Array, filter: CompactionFilter) {
-    this.#header = header;
+  constructor(borrowedBatch: Uint8Array, filter: CompactionFilter, bytesMax: number) {
+    this.#header = new BatchHeader(borrowedBatch);
+    this.#bytesMax = bytesMax;
     this.#borrowedBatch = borrowedBatch;
     this.#rules = filter;
   }
@@ -80,6 +102,10 @@ export class BatchCompaction {
     if (filtered === undefined) return undefined;
     if (filtered.type === 'unreadable') filter.onUnreadable(filtered.problem);
     if (filtered.type !== 'filtered') return same;
+    if (filtered.ownedBatch.length > this.#bytesMax) {
+      filter.onOversized(offset(header.baseOffset));
+      return same;
+    }
     return filtered.recordCount === 0 && !isRemembered
       ? placeholder
       : { type: 'filtered', ownedBatch: filtered.ownedBatch };

@@ -19,7 +19,13 @@ import { oldestSnapshotOffset } from '../log/producer-snapshots.ts';
 import type { ReadProblem } from '../log/settings.ts';
 import type { LogWriter } from '../log/writer.ts';
 import type { SegmentFacts } from '../segment/segment.ts';
-import { BatchCompaction, CompactedBatches, MarkerFilter, type CompactionFilter } from './batch-filter.ts';
+import {
+  BatchCompaction,
+  CompactedBatches,
+  filteredBytesMax,
+  MarkerFilter,
+  type CompactionFilter,
+} from './batch-filter.ts';
 import { OffsetMap, offsetMapRangeMax } from './offset-map.ts';
 import { groupSegments, type CompactableLog, type CompactionPlan } from './plan.ts';
 import { CompactedSegment, removeUnfinishedCompaction, swapSegments, type SwapContext } from './segment-swap.ts';
@@ -90,6 +96,8 @@ export type CompactionOutcome =
       readonly bytesAfter: number;
       /** The records that compaction could not read. Compaction keeps their batches unchanged. */
       readonly unreadable: readonly UnreadableRecords[];
+      /** Base offsets of the batches that compaction keeps unchanged, because they would grow too much. */
+      readonly oversized: readonly Offset[];
     }
   /** The log was truncated during the compaction pass, or the log is damaged. A later compaction pass can succeed. */
   | {
@@ -115,7 +123,7 @@ type Interruption = Extract<CompactionOutcome, { type: 'interrupted' }>;
 
 /** Number of records that compaction processes without a pause; this work takes a third of a millisecond. */
 const recordsAtOnceMax = 1000;
-const unreadableMax = 16;
+const reportedBatchesMax = 16;
 
 export class LogCompaction {
   readonly #options: LogCompactionOptions;
@@ -192,6 +200,7 @@ export class LogCompaction {
       planned: plan.upTo,
     });
     const unreadable: UnreadableRecords[] = [];
+    const oversized = new Set<Offset>();
     const tombstones = new TombstonePlaces(segments.compactionPasses, upTo);
     const { tombstonesBelow } = plan;
     // After a restart, the broker loads a producer snapshot, and then reads the log, starting at the offset of this
@@ -207,7 +216,10 @@ export class LogCompaction {
       markers: new MarkerFilter({ latest, below }),
       onTombstone: (at) => tombstones.add(at),
       onUnreadable: (problem) => {
-        if (unreadable.length < unreadableMax) unreadable.push(problem);
+        if (unreadable.length < reportedBatchesMax) unreadable.push(problem);
+      },
+      onOversized: (at) => {
+        if (oversized.size < reportedBatchesMax) oversized.add(at);
       },
     };
     const total = { bytesBefore: 0, bytesAfter: 0 };
@@ -224,13 +236,23 @@ export class LogCompaction {
       total.bytesBefore += sizeOf(group);
       total.bytesAfter += facts.sizeBytes;
     }
-    const isSaved = await writer.barrier(() => this.#recordPass(startGeneration, { upTo, request, tombstones }));
-    return isSaved ? { type: 'compacted', upTo, ...total, unreadable } : interrupted('changed');
+    // An oversized batch still contains older records, so the tombstones of this pass must stay.
+    const finished = {
+      upTo,
+      atMs: request.nowMs,
+      tombstonesIn: tombstones.areIn,
+      keptOlderRecords: oversized.size > 0,
+    };
+    const isSaved = await writer.barrier(() => this.#recordPass(startGeneration, finished));
+    return isSaved
+      ? { type: 'compacted', upTo, ...total, unreadable, oversized: [...oversized] }
+      : interrupted('changed');
   }
 
   /**
    * Stores the last offset of each key in `keys`. Returns the offset up to which the method has read the log. If the
-   * keys did not fit into memory, this offset is lower than `upTo`, and the next pass continues there.
+   * keys did not fit into memory, this offset is lower than `upTo`, and the next pass continues there. The offset is
+   * always a batch boundary.
    */
   async #buildOffsetMap(
     keys: OffsetMap,
@@ -238,12 +260,14 @@ export class LogCompaction {
     throttle: ReadThrottle,
   ): Promise<Offset | Interruption> {
     const decompression = new DecompressionThrottle(throttle);
-    let end = upTo;
+    // `upTo` can be within a batch. The reader omits that batch, so the next pass must start at its base offset.
+    let end = from;
     const interruption = await this.#visitBatches({ from, upTo }, throttle, async (borrowedBatch) => {
       const header = new BatchHeader(borrowedBatch);
       if (header.isControl) onMarker(header);
       // T10: compaction must not delete a committed record because of a later aborted record with the same key.
       const stored = isAborted(header) ? 'all' : await addKeysOf(header, keys, { throttle, decompression });
+      if (stored === 'all') end = offset(header.nextOffset);
       if (stored === 'some') end = offset(header.baseOffset > from ? header.baseOffset : header.nextOffset);
       return stored === 'all' ? 'next' : stored === 'some' ? 'done' : 'stopped';
     });
@@ -306,7 +330,7 @@ export class LogCompaction {
     const batches = new CompactedBatches([], () => {});
     const { base: from, next: upTo } = segment;
     const interruption = await this.#visitBatches({ from, upTo }, pass.throttle, async (borrowedBatch) => {
-      if (!(await compactBatch(borrowedBatch, batches, pass))) return 'stopped';
+      if (!(await compactBatch(borrowedBatch, batches, { ...pass, groupBytes: segment.sizeBytes }))) return 'stopped';
       return batches.hasChanged ? 'done' : 'next';
     });
     return interruption ?? !batches.hasChanged;
@@ -319,10 +343,11 @@ export class LogCompaction {
   ): Promise<Interruption | undefined> {
     const [from, upTo] = [group[0]?.base, group.at(-1)?.next];
     assert(from !== undefined && upTo !== undefined, 'a group of segments must not be empty');
+    const groupBytes = sizeOf(group);
     const borders = group.slice(1).map(({ base }) => base);
     const batches = new CompactedBatches(borders, (borrowedBatch) => segment.add(borrowedBatch));
     const interruption = await this.#visitBatches({ from, upTo }, pass.throttle, async (borrowedBatch) => {
-      if (!(await compactBatch(borrowedBatch, batches, pass))) return 'stopped';
+      if (!(await compactBatch(borrowedBatch, batches, { ...pass, groupBytes }))) return 'stopped';
       if (segment.hasMany) await segment.write();
       return 'next';
     });
@@ -349,15 +374,10 @@ export class LogCompaction {
    * Adds the finished pass to the checkpoint. Returns false if the log was truncated during the pass. The caller must
    * run this function within a barrier.
    */
-  async #recordPass(
-    startGeneration: number,
-    { upTo, request, tombstones }: { upTo: Offset; request: CompactionRequest; tombstones: TombstonePlaces },
-  ): Promise<boolean> {
+  async #recordPass(startGeneration: number, finished: Parameters<typeof addPass>[1]): Promise<boolean> {
     const { folder, segments, generation } = this.#options;
     if (generation() !== startGeneration) return false;
-    segments.recordCompaction(
-      addPass(segments.compactionPasses, { upTo, atMs: request.nowMs, tombstonesIn: tombstones.areIn }),
-    );
+    segments.recordCompaction(addPass(segments.compactionPasses, finished));
     await folder.saveCheckpoint(segments.checkpoint(generation()));
     return true;
   }
@@ -399,7 +419,8 @@ async function addKeysOf(
   if (!records.ok) return 'all';
   const cursor = records.value;
   for (let stored = 0; cursor.next(); stored += 1) {
-    if (cursor.hasKey && !keys.put(cursor)) return 'some';
+    // A checkpoint of an older release can contain a pass that ends within a batch.
+    if (cursor.hasKey && cursor.offset >= keys.from && !keys.put(cursor)) return 'some';
     if (stored % recordsAtOnceMax === recordsAtOnceMax - 1 && !(await throttle(0))) return 'stopped';
   }
   return 'all';
@@ -409,9 +430,9 @@ async function addKeysOf(
 async function compactBatch(
   borrowedBatch: Uint8Array,
   batches: CompactedBatches,
-  { filter, throttle, decompression }: Pass,
+  { filter, throttle, decompression, groupBytes }: Pass & { readonly groupBytes: number },
 ): Promise<boolean> {
-  const compaction = new BatchCompaction(new BatchHeader(borrowedBatch), borrowedBatch, filter);
+  const compaction = new BatchCompaction(borrowedBatch, filter, filteredBytesMax(borrowedBatch.length, groupBytes));
   let compacted = compaction.step(recordsAtOnceMax);
   for (; compacted === undefined; compacted = compaction.step(recordsAtOnceMax)) if (!(await throttle(0))) return false;
   if (!(await decompression.pauseAfter(compaction.unpackedBytes))) return false;

@@ -31,7 +31,7 @@ export const offsetMapRangeMax = 2 ** 32 - 2;
 export class OffsetMap {
   readonly #slots: Uint32Array;
   readonly #mask: number;
-  readonly #from: number;
+  readonly from: number;
   readonly #fingerprint: KeyFingerprint;
   #count = 0;
 
@@ -41,7 +41,7 @@ export class OffsetMap {
     const slotCount = Math.min(most, needed);
     this.#slots = new Uint32Array(slotCount * slotWords);
     this.#mask = slotCount - 1;
-    this.#from = from;
+    this.from = from;
     this.#fingerprint = new KeyFingerprint(secret);
     assert((slotCount & this.#mask) === 0, 'the size of the table must be a power of two', { slotCount });
   }
@@ -54,7 +54,7 @@ export class OffsetMap {
     const { offset } = record;
     const at = this.#find(record);
     const slots = this.#slots;
-    const place = offset - this.#from + 1;
+    const place = offset - this.from + 1;
     assert(place > 0 && place <= offsetMapRangeMax + 1, 'the offset must be within the range of the table', { offset });
     if (slots[at + 3] === 0) {
       if (this.#count + 1 > loadMax * (this.#mask + 1)) return false;
@@ -70,7 +70,7 @@ export class OffsetMap {
   /** Returns the offset of the last record with the same key, or -1 if the table does not contain the key. */
   latest(record: RecordCursor): number {
     const place = this.#slots[this.#find(record) + 3] as number;
-    return place === 0 ? -1 : this.#from + place - 1;
+    return place === 0 ? -1 : this.from + place - 1;
   }
 
   /** The search always ends, because at least a quarter of the slots is empty. */

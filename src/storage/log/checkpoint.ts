@@ -46,6 +46,12 @@ export interface CompactionPass {
  */
 const compactionPassesMax = 64;
 
+/**
+ * The value of `lastAtMs` for a pass that could not remove all older records. The tombstones of this pass
+ * and of all later passes do not expire.
+ */
+const neverExpiresMs = 2 ** 52;
+
 export function compactedEndOffset(marks: readonly CompactionPass[]): Offset {
   return marks.at(-1)?.endOffset ?? offset(0);
 }
@@ -58,7 +64,9 @@ export function expiredTombstonesBelow(
   marks: readonly CompactionPass[],
   { nowMs, forMs }: { nowMs: number; forMs: number },
 ): Offset {
-  return marks.findLast(({ lastAtMs }) => nowMs - lastAtMs >= forMs)?.endOffset ?? offset(0);
+  const blocking = marks.findIndex(({ lastAtMs, hasTombstones }) => hasTombstones && lastAtMs === neverExpiresMs);
+  const candidates = blocking < 0 ? marks : marks.slice(0, blocking);
+  return candidates.findLast(({ lastAtMs }) => nowMs - lastAtMs >= forMs)?.endOffset ?? offset(0);
 }
 
 export function passesBefore(marks: readonly CompactionPass[], end: Offset): readonly CompactionPass[] {
@@ -77,17 +85,20 @@ export function addPass(
   pass: {
     readonly upTo: Offset;
     readonly atMs: number;
+    /** True if the pass could not remove all older records. */
+    readonly keptOlderRecords?: boolean;
     readonly tombstonesIn: (from: Offset, to: Offset) => boolean;
   },
 ): readonly CompactionPass[] {
-  const { upTo: endOffset, atMs: lastAtMs, tombstonesIn } = pass;
+  const { upTo: endOffset, atMs, tombstonesIn } = pass;
+  const lastAtMs = pass.keptOlderRecords === true ? neverExpiresMs : atMs;
   assert(endOffset >= compactedEndOffset(marks), 'the compacted part of a log must never shrink', {
     upTo: endOffset,
     before: compactedEndOffset(marks),
   });
   const all =
     endOffset > compactedEndOffset(marks)
-      ? [...marks, { endOffset, firstAtMs: lastAtMs, lastAtMs, hasTombstones: true }]
+      ? [...marks, { endOffset, firstAtMs: atMs, lastAtMs, hasTombstones: true }]
       : marks;
   const known = all.map((mark, at) => {
     const from = all[at - 1]?.endOffset ?? offset(0);

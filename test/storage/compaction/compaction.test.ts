@@ -1,13 +1,19 @@
 /**
  * Tests which batches and records remain after compaction.
  */
+import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { leaderEpoch, offset } from '../../../src/base/positions.ts';
 import type { TransactionOutcome } from '../../../src/base/transactions.ts';
-import type { BatchIdentity } from '../../../src/record/encoder.ts';
-import { BatchHeader } from '../../../src/record/header.ts';
+import { BatchEncoder, type BatchIdentity } from '../../../src/record/encoder.ts';
+import { xxhash32 } from '../../../src/record/compression/lz4.ts';
+import { BatchHeader, batchHeaderBytes, bytesBeforeLength, position } from '../../../src/record/header.ts';
 import { encodeMarker } from '../../../src/record/marker.ts';
+import { placeholderBatch } from '../../../src/record/compaction.ts';
+import { filteredBytesMax } from '../../../src/storage/compaction/batch-filter.ts';
+import { segmentBytesLimit } from '../../../src/storage/segment/header-checksums.ts';
 import type { LogSettings } from '../../../src/storage/log/settings.ts';
+import { planCompaction } from '../../../src/storage/compaction/plan.ts';
 import type { PartitionLog } from '../../../src/storage/log/log.ts';
 import { storedBatch } from '../../../src/storage/segment/batch.ts';
 import { batchOf, withNewChecksum, someTimeMs } from '../../record/batch-fixture.ts';
@@ -266,4 +272,100 @@ test('a log that is truncated during a compaction pass keeps the records that th
   ).not.toMatchObject({
     type: 'interrupted',
   });
+});
+
+/**
+ * Returns an LZ4 batch at offset 0 with the keys `a` and `b`. The second value repeats 65,535 random bytes. The frame
+ * has linked blocks, which refer to earlier blocks. The broker writes independent blocks, which need much more space.
+ */
+function linkedLz4Batch(): Uint8Array {
+  const periodBytes = 65_535;
+  const period = createHash('shake256', { outputLength: periodBytes }).digest();
+  const encoder = new BatchEncoder({ batchBytesTarget: 10_000_000, batchBytesMax: 10_000_000 });
+  encoder.append({ key: 'a', value: '1', timestampMs: someTimeMs });
+  encoder.append({ key: 'b', value: Buffer.alloc(5_400_000, period), timestampMs: someTimeMs });
+  const plain = encoder.finishOwned();
+  const records = plain.subarray(batchHeaderBytes);
+  const word = (value: number): Uint8Array => new Uint8Array(Uint32Array.of(value).buffer);
+  const firstBlock = records.subarray(0, periodBytes + 100);
+  // Each further block consists of one match and 12 literals.
+  const blocks = [records.subarray(firstBlock.length, 3_000_000), records.subarray(3_000_000)].flatMap((part) => {
+    const extraLength = part.length - 12 - 19;
+    const block = Buffer.concat([
+      Buffer.of(0x0f, 0xff, 0xff),
+      Buffer.alloc(Math.floor(extraLength / 255), 255),
+      Buffer.of(extraLength % 255, 0xc0),
+      part.subarray(-12),
+    ]);
+    return [word(block.length), block];
+  });
+  const descriptor = Buffer.of(0x40, 0x70);
+  const batch = Buffer.concat([
+    plain.subarray(0, batchHeaderBytes),
+    word(0x18_4d_22_04),
+    descriptor,
+    Buffer.of((xxhash32(descriptor) >>> 8) & 0xff),
+    word(2 ** 31 + firstBlock.length),
+    firstBlock,
+    ...blocks,
+    word(0),
+  ]);
+  batch.writeUInt16BE(3, position.attributes);
+  batch.writeInt32BE(batch.length - bytesBeforeLength, position.length);
+  const checked = withNewChecksum(Uint8Array.from(batch));
+  new BatchHeader(checked).assign({ baseOffset: offset(0), leaderEpoch: leaderEpoch(1) });
+  return checked;
+}
+
+test('a batch that would grow too much is kept, and the tombstone of its record does not expire', async () => {
+  const { stage, log, segment } = await opened();
+  const batch = linkedLz4Batch();
+  await stage.waitFor(log.append([storedBatch(batch)]));
+  await segment(['a']);
+  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted', oversized: [0] });
+  for (const step of [1, 2, 3]) {
+    await segment([`c${step}`]);
+    await stage.waitFor(compactOnce(log, { nowMs: someTimeMs + step * 10_000 }));
+  }
+  const [first] = await stage.waitFor(readAll(log, 700));
+  expect(first?.length).toBe(batch.length);
+  expect(await stage.waitFor(remainingRecords(log))).toContainEqual({ offset: 2, key: 'a', value: null });
+});
+
+test('a filtered batch may grow, but must fit into a message and into its segment', () => {
+  expect(filteredBytesMax(100, 2 ** 20)).toBeGreaterThan(1000);
+  expect(filteredBytesMax(100_000, 2 ** 31)).toBeGreaterThan(150_000);
+  expect(filteredBytesMax(7 * 2 ** 20, 2 ** 24)).toBeLessThan(8 * 2 ** 20);
+  for (const groupBytes of [2 ** 29, 2 ** 31, 2 ** 32 - 128])
+    expect(filteredBytesMax(128, groupBytes) * (groupBytes / 128)).toBeLessThanOrEqual(segmentBytesLimit);
+});
+
+test('a compaction pass over more than 2^32 offsets ends at a batch boundary', async () => {
+  const { stage, log, segment } = await opened();
+  const boundary = 2 ** 32 - 3;
+  for (const next of [2 ** 31, boundary]) {
+    const range = { baseOffset: log.logEndOffset, nextOffset: offset(next), leaderEpoch: leaderEpoch(1) };
+    await stage.waitFor(log.append([storedBatch(placeholderBatch({ ...range, maxTimestampMs: someTimeMs }))]));
+  }
+  await stage.waitFor(log.append([keyedBatch({ at: boundary }, ['a=1', 'a=2'])]));
+  await segment(['b=1']);
+  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ upTo: boundary });
+  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ upTo: boundary + 3 });
+  expect((await stage.waitFor(remainingRecords(log))).map(({ value }) => value)).toEqual(['2', '1']);
+});
+
+test('a compaction pass can start within a batch', async () => {
+  const { stage, log, segment } = await opened();
+  await segment(['a=1', 'a=2']);
+  const facts = { ...log.compaction.facts, below: log.logEndOffset, isHeldByAll: true };
+  const pass = log.compaction.run({
+    plan: { ...planCompaction(compactImmediately, facts, someTimeMs), from: offset(1) },
+    nowMs: someTimeMs,
+    keyBytesMax: 1024,
+    secret: { low: 1, high: 2 },
+    remembered: new Set(),
+    throttle: () => Promise.resolve(true),
+  });
+  expect(await stage.waitFor(pass)).toMatchObject({ upTo: 2 });
+  expect(await stage.waitFor(describeBatches(log))).toBe('[1:a=2]');
 });
