@@ -153,6 +153,8 @@ export interface CommitOffsets {
    */
   readonly member: CommittingMember | undefined;
   readonly offsets: readonly OffsetToCommit[];
+  /** True if `offsets` contains a partition that is not in the metadata of this broker. */
+  readonly hasUnknownPartition?: boolean;
 }
 
 /** The group commits the offsets when the transaction of the producer is committed. */
@@ -312,6 +314,8 @@ export type GroupRefusal =
    */
   | { readonly type: 'topic-subscribed'; readonly topic: string }
   | { readonly type: 'other-protocol'; readonly members: number }
+  /** A classic member commits an offset for a partition that this broker does not know. */
+  | { readonly type: 'unknown-partition' }
   /** The transaction coordinator must first confirm that the transaction is open (T5). */
   | { readonly type: 'unverified-transaction'; readonly verification: number }
   /** A newer instance of the producer's program has taken over the transactional id. */

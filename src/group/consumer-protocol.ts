@@ -17,7 +17,10 @@ export function topicsOfAssignment(assignment: Uint8Array): readonly string[] | 
   return readTopics(assignment, readPartitionNumbers)?.map(({ topic }) => topic);
 }
 
-/** Omits partitions of unknown topics. If the bytes are invalid, the function returns no partitions. */
+/**
+ * Omits partitions of unknown topics and negative partition numbers. If the bytes are invalid, the function returns no
+ * partitions.
+ */
 export function partitionsOfAssignment(
   assignment: Uint8Array,
   topicIdOf: (topic: string) => TopicId | undefined,
@@ -26,7 +29,9 @@ export function partitionsOfAssignment(
   return partitionSetOf(
     (topics ?? []).flatMap(({ topic, partitions }) => {
       const topicId = topicIdOf(topic);
-      return topicId === undefined ? [] : partitions.map((partition) => [topicId, partition] as const);
+      return topicId === undefined
+        ? []
+        : partitions.filter((partition) => partition >= 0).map((partition) => [topicId, partition] as const);
     }),
   );
 }

@@ -63,7 +63,7 @@ export function decideCommit(
 /** G3: the coordinator accepts a commit of a classic member only in the current generation. */
 function commitOfClassicMember(
   edit: GroupEdit,
-  { groupId, member, offsets }: CommitOffsets & { readonly member: CommittingMember },
+  { groupId, member, offsets, hasUnknownPartition }: CommitOffsets & { readonly member: CommittingMember },
   store: StoreOffset,
 ): Result<GroupAnswer, GroupRefusal> {
   const { memberId, epoch: generation, instanceId } = member;
@@ -71,6 +71,8 @@ function commitOfClassicMember(
   const problem = findClassicProblem(state, { memberId, instanceId, generation });
   if (problem !== undefined) return refused(problem);
   if (state?.classic?.phase === 'completing') return refused({ type: 'rebalance-in-progress' });
+  // The coordinator does not check which partitions a classic member owns, so the member can name any partition.
+  if (hasUnknownPartition === true) return refused({ type: 'unknown-partition' });
   return ok({ type: 'committed', outcomes: offsets.map((offset) => store(offset, undefined)) });
 }
 

@@ -55,7 +55,7 @@ export function decideTransactionCommit(
   const decided: Decided =
     member === undefined
       ? ok({ type: 'committed', outcomes: offsets.map(keep) })
-      : decideCommit(edit, { type: 'commit-offsets', groupId, member, offsets }, context, keep);
+      : decideCommit(edit, { ...command, type: 'commit-offsets' }, context, keep);
   if (!decided.ok) return decided;
   if (storedBytes(pending) > limits.transactionBytesMax) return refused(limitReached(limits, 'transactionBytesMax'));
   ensureGroup(edit, groupId, context);

@@ -68,6 +68,7 @@ const refusalCodes: Readonly<Record<GroupRefusal['type'], number>> = {
   'group-active': errorCodes['group-not-empty'].code,
   'topic-subscribed': groupErrors.groupSubscribedToTopic,
   'other-protocol': errorCodes['inconsistent-group-protocol'].code,
+  'unknown-partition': errorCodes['unknown-topic'].code,
   'unverified-transaction': errorCodes['invalid-transaction-state'].code,
   'fenced-producer': errorCodes['fenced-producer-epoch'].code,
   'inconsistent-protocol': errorCodes['inconsistent-group-protocol'].code,

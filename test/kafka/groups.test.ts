@@ -2,20 +2,26 @@
  * Consumer groups of Kafka clients, request by request, and the same groups through the API of this project.
  */
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { groupId, topicId } from '../../src/base/ids.ts';
+import { groupEpoch, groupId, memberId as toMemberId, topicId } from '../../src/base/ids.ts';
 import { offset } from '../../src/base/positions.ts';
+import { partitionsOfAssignment } from '../../src/group/consumer-protocol.ts';
 import * as groups from '../../src/kafka/messages/groups.ts';
 import type { Decoded } from '../../src/kafka/schema.ts';
 import type { Codec } from '../../src/ports/codec.ts';
 import { callUnary } from '../../src/ports/unary.ts';
 import { startCluster, type TestCluster } from '../../src/testing/index.ts';
 import {
+  deleteOffsetsRequestCodec,
+  deleteOffsetsResponseCodec,
   getGroupRequestCodec,
   getGroupResponseCodec,
   listGroupsRequestCodec,
   listGroupsResponseCodec,
+  resetRequestCodec,
+  resetResponseCodec,
 } from '../../src/wire/api/group-admin.ts';
 import { commitRequestCodec, commitResponseCodec } from '../../src/wire/api/group-members.ts';
+import type { PartitionSelector } from '../../src/wire/api/group-values.ts';
 import { KafkaTestClient } from './kafka-client.ts';
 
 let cluster: TestCluster;
@@ -237,6 +243,47 @@ test('an offset that was committed through GroupService is visible to Kafka clie
   ]);
   const listed = await client.call(groups.listGroupsApi, 5, { statesFilter: ['empty'], typesFilter: ['classic'] });
   expect(listed.groups).toContainEqual(expect.objectContaining({ groupId: 'other-api', protocolType: '' }));
+});
+
+test('a classic member commits through GroupService only for partitions that exist', async () => {
+  const admin = (await cluster.connect()).admin();
+  await admin.topics.create('growing', { partitions: 1 });
+  const client = await connect();
+  const joined = await join(client, 'any-partition');
+  await sync(client, 'any-partition', joined);
+  const member = { memberId: toMemberId(joined.memberId), epoch: groupEpoch(joined.generationId), number: undefined };
+  const place = { topicId: undefined, topic: 'growing', partition: 1 };
+  const offsets = [{ ...place, offset: offset(3), leaderEpoch: undefined, note: '' }];
+  const request = { group: groupId('any-partition'), member, offsets };
+  const commit = () => callApi('CommitOffsets', request, [commitRequestCodec, commitResponseCodec]);
+  await expect(commit()).rejects.toThrow(/unavailable.*a partition that this broker does not know/);
+
+  await admin.topics.update('growing', { partitions: 2 });
+  expect(await commit()).toMatchObject([{ partition: 1, problem: undefined }]);
+});
+
+test('a negative partition in the assignment of a classic member is ignored', () => {
+  const bytes = new Uint8Array([...ordersTopic, 0, 0, 0, 2, 255, 255, 255, 255, 0, 0, 0, 0, ...noUserData]);
+  expect(partitionsOfAssignment(bytes, () => ordersId)).toEqual(new Map([[ordersId, new Set([0])]]));
+});
+
+test('ResetOffsets and DeleteOffsets merge repeated selectors, and limit their number', async () => {
+  const group = groupId('repeated');
+  const byName: PartitionSelector = { topicId: undefined, topic: 'orders', partitions: [] };
+  const repeated = [byName, byName, { topicId: ordersId, topic: '', partitions: [1, 1] }];
+  const reset = (partitions: typeof repeated) => {
+    const request = { group, partitions, to: { type: 'earliest' }, validateOnly: false, force: false } as const;
+    return callApi('ResetOffsets', request, [resetRequestCodec, resetResponseCodec]);
+  };
+  const remove = (partitions: typeof repeated) =>
+    callApi('DeleteOffsets', { group, partitions }, [deleteOffsetsRequestCodec, deleteOffsetsResponseCodec]);
+  expect((await reset(repeated)).results).toMatchObject([{ partition: 0 }, { partition: 1 }]);
+  expect(await remove([{ ...byName, partitions: [1, 1, 7] }])).toBe(1);
+  expect(await remove(repeated)).toBe(1);
+
+  const tooMany = Array.from({ length: 20_001 }, () => byName);
+  await expect(reset(tooMany)).rejects.toThrow(/partitions has 20001 items/);
+  await expect(remove(tooMany)).rejects.toThrow(/partitions has 20001 items/);
 });
 
 test('operators list, describe and delete groups, and cannot delete a group with members', async () => {

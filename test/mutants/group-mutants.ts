@@ -266,4 +266,22 @@ export const groupMutants: readonly Mutant[] = [
     tests: ['test/group/members.test.ts'],
     breaks: /only if it contains the name of the topic/,
   },
+  {
+    id: 'GR26',
+    bug: 'a classic member commits offsets for partitions that do not exist',
+    file: 'src/group/offsets.ts',
+    find: 'if (hasUnknownPartition === true)',
+    replace: 'if (hasUnknownPartition === true && offsets.length === 0)',
+    tests: ['test/kafka/groups.test.ts'],
+    breaks: /only for partitions that exist/,
+  },
+  {
+    id: 'GR27',
+    bug: 'the assignment of a classic member contains a negative partition',
+    file: 'src/group/consumer-protocol.ts',
+    find: 'partition >= 0',
+    replace: 'partition >= -1',
+    tests: ['test/kafka/groups.test.ts'],
+    breaks: /a negative partition/,
+  },
 ];

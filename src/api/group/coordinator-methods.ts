@@ -1,9 +1,8 @@
 /**
  * The methods of odradek.v1.GroupService that the coordinator of a group handles.
  */
-import type { TopicId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
-import { countPartitions, partitionSetOf } from '../../group/topics.ts';
+import { countPartitions, partitionsIn, partitionSetOf } from '../../group/topics.ts';
 import type { Codec } from '../../ports/codec.ts';
 import {
   deleteGroupRequestCodec,
@@ -34,7 +33,7 @@ import type { CoordinatorMethod, GroupRequest } from './coordinator-client.ts';
 import {
   callGroups,
   findOffsets,
-  findTopicId,
+  findPartitions,
   handleCommit,
   handleDescribeGroup,
   handleFetchOffsets,
@@ -143,14 +142,12 @@ async function deleteOffsets(
 ): Promise<Result<number, ApiProblem>> {
   const described = await callGroups(call, group, { type: 'describe-group', groupId: group }, 'group');
   if (!described.ok) return described;
-  const selected: (readonly [TopicId, number])[] = [];
-  for (const { partitions: numbers, ...topic } of partitions) {
-    const topicId = findTopicId(call.host.image, topic);
-    if (!topicId.ok) return topicId;
-    for (const partition of described.value.group.offsets.get(topicId.value)?.keys() ?? [])
-      if (numbers.length === 0 || numbers.includes(partition)) selected.push([topicId.value, partition]);
-  }
-  const offsets = partitionSetOf(selected);
+  const committed = described.value.group.offsets;
+  const selected = findPartitions(call.host.image, partitions, (topicId) => committed.get(topicId)?.keys() ?? []);
+  if (!selected.ok) return selected;
+  const offsets = partitionSetOf(
+    [...partitionsIn(selected.value)].filter(([topicId, partition]) => committed.get(topicId)?.has(partition) === true),
+  );
   const command = { type: 'delete-offsets', groupId: group, partitions: offsets } as const;
   const deleted = await callGroups(call, group, command, 'deleted');
   return deleted.ok ? ok(countPartitions(offsets)) : deleted;

@@ -102,6 +102,13 @@ function refusalProblem(name: string, problem: GroupRefusal): ApiProblem {
         error: 'inconsistent-group-protocol',
         message: `the members of ${name} use Kafka's classic group protocol; send this request through the Kafka listener`,
       };
+    case 'unknown-partition':
+      // The metadata of this broker may be behind. The client does not retry a call that fails with `unknown-topic`.
+      return {
+        error: 'coordinator-not-available',
+        message: `the commit for ${name} contains a partition that this broker does not know; retry if the partition is new`,
+        retryAfterMs: retryMs,
+      };
     case 'unverified-transaction':
       return { error: 'invalid-transaction-state', message: `${name} is not in the open transaction of the producer` };
     case 'fenced-producer':

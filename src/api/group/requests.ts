@@ -117,14 +117,12 @@ export async function handleCommit(
 ): CoordinatorResult<PartitionResult<object>[]> {
   const found = findOffsets(call.host.image, offsets);
   if (!found.ok) return found;
-  // Only the partitions of a non-member need this check. A group member can commit offsets only for its assigned
-  // partitions. These partitions exist, even if the metadata of this node does not contain them yet. A client that is
-  // not a member can name any partition.
-  const missing =
-    member === undefined ? found.value.find((place) => !partitionExists(call.host.image, place)) : undefined;
-  if (missing !== undefined)
+  const missing = found.value.find((place) => !partitionExists(call.host.image, place));
+  if (missing !== undefined && member === undefined)
     return refused(noSuchPartition({ ...missing, topic: topicName(call.host.image, missing.topicId) }));
-  const commit = { groupId: group, member, offsets: found.value };
+  // The coordinator decides for a member. A partition that the coordinator has assigned exists, even if the metadata of
+  // this node does not contain it yet.
+  const commit = { groupId: group, member, offsets: found.value, hasUnknownPartition: missing !== undefined };
   const command: GroupCommand =
     producer === undefined
       ? { type: 'commit-offsets', ...commit }
@@ -254,13 +252,24 @@ export function findOffsets(
   return ok(found);
 }
 
-function findPartitions(image: MetadataImage, named: readonly PartitionSelector[]): Result<PartitionSet, ApiProblem> {
+/**
+ * Returns the selected partition numbers of each topic, without duplicates. If a selector has no numbers, the function
+ * adds the result of `allOf`. It calls `allOf` at most once per topic, so repeated selectors do not multiply the work.
+ */
+export function findPartitions(
+  image: MetadataImage,
+  named: readonly PartitionSelector[],
+  allOf: (topicId: TopicId) => Iterable<number> = () => [],
+): Result<PartitionSet, ApiProblem> {
   const pairs: (readonly [TopicId, number])[] = [];
+  const wholeTopics = new Set<TopicId>();
   for (const { partitions, ...topic } of named) {
     const topicId = findTopicId(image, topic);
     if (!topicId.ok) return topicId;
+    if (partitions.length === 0) wholeTopics.add(topicId.value);
     for (const partition of partitions) pairs.push([topicId.value, partition]);
   }
+  for (const topicId of wholeTopics) for (const partition of allOf(topicId)) pairs.push([topicId, partition]);
   return ok(partitionSetOf(pairs));
 }
 

@@ -6,13 +6,14 @@ import { assertUnreachable } from '../../base/assert.ts';
 import type { GroupId } from '../../base/ids.ts';
 import { offset, type Offset } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
+import { partitionsIn } from '../../group/topics.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import type { OffsetResetResult, ResetOffsetsRequest, ResetTo } from '../../wire/api/group-admin.ts';
 import type { CommittedOffsetResult } from '../../wire/api/group-members.ts';
 import type { OffsetToSet } from '../../wire/api/group-values.ts';
 import type { PartitionRef } from '../../wire/api/log-values.ts';
 import type { ApiProblem } from '../server/problems.ts';
-import { findOffsets, findTopicId, partitionExists, topicName } from './requests.ts';
+import { findOffsets, findPartitions, partitionExists, topicName } from './requests.ts';
 import type { LeaderReads } from '../log/leader-client.ts';
 import { findOffset, mapConcurrently } from './lag.ts';
 import { noSuchPartition } from './problems.ts';
@@ -116,18 +117,11 @@ function findPlaces(
   image: MetadataImage,
   named: ResetOffsetsRequest['partitions'],
 ): Result<readonly PartitionRef[], ApiProblem> {
-  const places: PartitionRef[] = [];
-  for (const { partitions, ...topic } of named) {
-    const topicId = findTopicId(image, topic);
-    if (!topicId.ok) return topicId;
-    const count = image.topics.get(topicId.value)?.partitions.length ?? 0;
-    const numbers = partitions.length > 0 ? partitions : Array.from({ length: count }).keys();
-    for (const partition of numbers) {
-      const place = { topicId: topicId.value, partition };
-      if (partition >= count) return refused(noSuchPartition({ ...place, topic: topicName(image, topicId.value) }));
-      places.push(place);
-    }
-  }
+  const selected = findPartitions(image, named, (topicId) => image.topics.get(topicId)?.partitions.keys() ?? []);
+  if (!selected.ok) return selected;
+  const places = Array.from(partitionsIn(selected.value), ([topicId, partition]) => ({ topicId, partition }));
+  const missing = places.find((place) => !partitionExists(image, place));
+  if (missing !== undefined) return refused(noSuchPartition({ ...missing, topic: topicName(image, missing.topicId) }));
   return ok(places);
 }
 

@@ -15,6 +15,7 @@ import type { GroupState } from '../../group/commands.ts';
 import type { AssignorName } from '../../group/records.ts';
 import type { Codec } from '../../ports/codec.ts';
 import {
+  checkLength,
   emptyMessageCodec,
   failField,
   messageCodec,
@@ -260,6 +261,12 @@ const watchMsMin = 100;
 /** Maximum number of offsets in a reset request. A group cannot store more committed offsets than this. */
 const offsetsPerResetMax = 20_000;
 
+/** Reads the partitions to reset or delete. A useful request has at most one selector per committed offset. */
+function selectorsFromWire(wires: readonly odradek.v1.TopicPartitions.$Properties[]): readonly PartitionSelector[] {
+  if (wires.length > 0) checkLength('partitions', wires, offsetsPerResetMax);
+  return partitionsFromWire('partitions', wires);
+}
+
 export const watchGroupResponseCodec: Codec<GroupDescription> = messageCodec(
   v1.WatchGroupResponse,
   (group) => ({ group: groupToWire(group) }),
@@ -277,7 +284,7 @@ export const resetRequestCodec: Codec<ResetOffsetsRequest> = messageCodec(
   }),
   (message) => ({
     group: groupFrom('group', message.group),
-    partitions: partitionsFromWire('partitions', message.partitions),
+    partitions: selectorsFromWire(message.partitions),
     to: resetFromWire(message),
     validateOnly: message.validateOnly,
     force: message.force,
@@ -308,7 +315,7 @@ export const deleteOffsetsRequestCodec: Codec<DeleteOffsetsRequest> = messageCod
   ({ group, partitions }) => {
     if (partitions.length === 0)
       return failField('partitions', '', 'must contain at least one topic; to delete all offsets, delete the group');
-    return { group: groupFrom('group', group), partitions: partitionsFromWire('partitions', partitions) };
+    return { group: groupFrom('group', group), partitions: selectorsFromWire(partitions) };
   },
 );
 
