@@ -20,16 +20,39 @@ import {
 import { consumerProtocolType, topicsOfSubscription } from './consumer-protocol.ts';
 import type { CommittedOffset, NumberedCommit } from './records.ts';
 import { countMembers, type GroupEdit, type Group } from './table.ts';
-import { matchTopics, partitionsIn, type TopicsView } from './topics.ts';
+import {
+  intersection,
+  matchTopics,
+  partitionSetOf,
+  partitionsIn,
+  type PartitionSet,
+  type TopicsView,
+} from './topics.ts';
 
 /** Commits an offset, or keeps it until the end of its transaction. */
 type StoreOffset = (offset: OffsetToCommit, by: NumberedCommit | undefined) => 'committed';
 
+/** Commits offsets outside of a transaction. */
 export function decideCommit(
   edit: GroupEdit,
   command: CommitOffsets,
   context: DecideContext,
-  store: StoreOffset = (offset, by) => commitOffset(edit, command.groupId, offset, { ...context, by }),
+): Result<GroupAnswer, GroupRefusal> {
+  const committed: OffsetToCommit[] = [];
+  const decided = storeAcceptedOffsets(edit, command, context, (offset, by) => {
+    committed.push(offset);
+    return putOffset(edit, command.groupId, offset, { ...context, by });
+  });
+  dropFromTransactions(edit, command.groupId, partitionsOf(committed));
+  return decided;
+}
+
+/** Checks the commit, and calls `store` for each offset that the client may commit. */
+export function storeAcceptedOffsets(
+  edit: GroupEdit,
+  command: CommitOffsets,
+  context: DecideContext,
+  store: StoreOffset,
 ): Result<GroupAnswer, GroupRefusal> {
   const { groupId, member, offsets } = command;
   const problem = checkOffsetMetadata(offsets, context);
@@ -91,7 +114,8 @@ export function decideReset(
   removeClassicMembers({ edit, wallMs: context.wallMs }, groupId);
   const idleProblem = checkIdle(edit, edit.table.get(groupId), context);
   if (idleProblem !== undefined) return refused(idleProblem);
-  for (const offset of offsets) commitOffset(edit, groupId, offset, context);
+  for (const offset of offsets) putOffset(edit, groupId, offset, context);
+  dropFromTransactions(edit, groupId, partitionsOf(offsets));
   return ok({ type: 'reset', membersFenced });
 }
 
@@ -134,7 +158,7 @@ export function decideDelete(
   for (const [topicId, partition] of partitionsIn(partitions))
     if (group.offsets.get(topicId)?.has(partition) === true)
       edit.put({ type: 'offset', groupId, topicId, partition, value: undefined });
-  for (const [topicId, partition] of partitionsIn(partitions)) dropFromTransactions(edit, groupId, topicId, partition);
+  dropFromTransactions(edit, groupId, partitions);
   if (command.type === 'delete-group') {
     for (const producerId of group.transactions.keys())
       edit.put({ type: 'transaction', groupId, producerId, value: undefined });
@@ -187,23 +211,20 @@ function isOvertaken(committed: CommittedOffset | undefined, { memberId, number 
   return committed?.by?.memberId === memberId && committed.by.number >= number;
 }
 
-/** Commits an offset outside of a transaction. */
-function commitOffset(
-  edit: GroupEdit,
-  groupId: GroupId,
-  offset: OffsetToCommit,
-  context: DecideContext & { readonly by?: NumberedCommit | undefined },
-): 'committed' {
-  dropFromTransactions(edit, groupId, offset.topicId, offset.partition);
-  return putOffset(edit, groupId, offset, context);
+function partitionsOf(offsets: readonly OffsetToCommit[]): PartitionSet {
+  return partitionSetOf(offsets.map(({ topicId, partition }) => [topicId, partition]));
 }
 
-/** Removes the partition's offset from all open transactions, because a later commit or deletion overrides it. */
-function dropFromTransactions(edit: GroupEdit, groupId: GroupId, topicId: TopicId, partition: number): void {
+/**
+ * Removes the offsets of the partitions from all open transactions, because a later commit or deletion overrides them.
+ * Call it only once per command: it copies the offsets of each changed transaction, and the edit keeps every copy.
+ */
+function dropFromTransactions(edit: GroupEdit, groupId: GroupId, partitions: PartitionSet): void {
   for (const [producerId, pending] of edit.table.get(groupId)?.transactions ?? []) {
-    if (pending.offsets.get(topicId)?.has(partition) !== true) continue;
+    const dropped = [...partitionsIn(intersection(partitions, pending.offsets))];
+    if (dropped.length === 0) continue;
     const offsets = new Map(Array.from(pending.offsets, ([id, ofTopic]) => [id, new Map(ofTopic)]));
-    offsets.get(topicId)?.delete(partition);
+    for (const [topicId, partition] of dropped) offsets.get(topicId)?.delete(partition);
     edit.put({ type: 'transaction', groupId, producerId, value: { ...pending, offsets } });
   }
 }

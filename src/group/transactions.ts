@@ -14,7 +14,7 @@ import {
   type OffsetToCommit,
 } from './commands.ts';
 import type { DecideContext } from './members.ts';
-import { checkOffsetMetadata, decideCommit, ensureGroup, putOffset } from './offsets.ts';
+import { checkOffsetMetadata, ensureGroup, putOffset, storeAcceptedOffsets } from './offsets.ts';
 import type { CommittedOffset, TransactionOffsets } from './records.ts';
 import type { Group, GroupEdit } from './table.ts';
 import { partitionSetOf, type PartitionSet } from './topics.ts';
@@ -55,7 +55,7 @@ export function decideTransactionCommit(
   const decided: Decided =
     member === undefined
       ? ok({ type: 'committed', outcomes: offsets.map(keep) })
-      : decideCommit(edit, { ...command, type: 'commit-offsets' }, context, keep);
+      : storeAcceptedOffsets(edit, { ...command, type: 'commit-offsets' }, context, keep);
   if (!decided.ok) return decided;
   if (storedBytes(pending) > limits.transactionBytesMax) return refused(limitReached(limits, 'transactionBytesMax'));
   ensureGroup(edit, groupId, context);

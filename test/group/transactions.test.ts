@@ -1,10 +1,11 @@
 /**
  * Tests of offsets in transactions. The tests play the part of the transaction coordinator.
  */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { producerId } from '../../src/base/ids.ts';
 import type { CallOutcome, CommitInTransaction } from '../../src/group/commands.ts';
 import { groupLimits } from '../../src/group/records.ts';
+import { GroupEdit } from '../../src/group/table.ts';
 import { billing, CoordinatorHarness, orders, toCommit, topicsWith } from './coordinator-harness.ts';
 
 const producer = { producerId: producerId(7), producerEpoch: 0 };
@@ -95,6 +96,25 @@ test('a later commit outside of the transaction replaces its offset', () => {
   expect(stage.offset).toEqual([8, false]);
   stage.end(1, 'commit');
   expect(stage.offset).toEqual([8, false]);
+});
+
+const laterOffsets = [0, 1, 2].map((partition) => toCommit(partition, 8));
+
+test.each([
+  { type: 'commit-offsets', groupId: billing, member: undefined, offsets: laterOffsets },
+  { type: 'reset-offsets', groupId: billing, force: false, offsets: laterOffsets },
+  { type: 'delete-offsets', groupId: billing, partitions: new Map([[orders, new Set([0, 1, 2])]]) },
+] as const)('$type changes each open transaction only once for all partitions', (command) => {
+  const stage = new TransactionHarness({ topics: topicsWith({ orders: 4 }) });
+  const offsets = [0, 1, 2, 3].map((partition) => toCommit(partition, 5));
+  for (const id of [7, 8]) stage.send(5, 1, { producerId: producerId(id), offsets });
+  const put = vi.spyOn(GroupEdit.prototype, 'put');
+  onTestFinished(() => put.mockRestore());
+  expect(stage.callAndExpectAnswer(command)).toMatchObject({ type: 'done' });
+  const pendingPartitions = put.mock.calls.flatMap(([record]) =>
+    record.type === 'transaction' ? [[...(record.value?.offsets.get(orders)?.keys() ?? [])]] : [],
+  );
+  expect(pendingPartitions).toEqual([[3], [3]]);
 });
 
 test('a deleted group forgets the offsets of open transactions', () => {
