@@ -147,10 +147,11 @@ function checkSpec(spec: MemberSpec, { limits }: DecideContext): GroupRefusal | 
   if (topics.length > limits.topicsPerMemberMax) return limitReached(limits, 'topicsPerMemberMax');
   const length = topics.reduce((sum, topic) => sum + topic.length, 0);
   if (length > limits.subscriptionLengthMax) return limitReached(limits, 'subscriptionLengthMax');
-  for (const topic of topics) {
-    const regex = regexIn(topic);
-    const parsed = regex === undefined ? undefined : TopicRegex.parse(regex);
-    if (parsed?.ok === false) return { type: 'invalid', field: 'member.topics', why: parsed.problem };
+  const regexes = topics.flatMap((topic) => regexIn(topic) ?? []);
+  if (regexes.length > limits.regexesPerMemberMax) return limitReached(limits, 'regexesPerMemberMax');
+  for (const regex of regexes) {
+    const parsed = TopicRegex.parse(regex);
+    if (!parsed.ok) return { type: 'invalid', field: 'member.topics', why: parsed.problem };
   }
   if (sessionMs < sessionMsMin || sessionMs > sessionMsMax)
     return { type: 'invalid', field: 'member.session_ms', why: `must be between ${sessionMsMin} and ${sessionMsMax}` };

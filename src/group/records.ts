@@ -13,6 +13,8 @@ export const groupLimits = {
   groupsMax: 10_000,
   membersPerGroupMax: 1_000,
   topicsPerMemberMax: 1_000,
+  /** Each rebalance builds an automaton for each regular expression. A Kafka client sends at most one. */
+  regexesPerMemberMax: 4,
   /** Maximum total length of the topic names and patterns of one member, because one record contains them. */
   subscriptionLengthMax: 256 * 1024,
   /** This limit keeps a rebalance fast, because each rebalance reads all partitions of the group. */

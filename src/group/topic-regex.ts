@@ -29,7 +29,10 @@ interface Position {
   readonly next: Map<string, Position>;
 }
 
-/** Maximum number of states and empty parts in an automaton. A repetition such as `(a{99}){99}` needs many states. */
+/**
+ * Maximum number of states, options and empty parts in an automaton. A repetition such as `(a{99}){99}` needs many
+ * states.
+ */
 const sizeMax = 10_000;
 const nestingMax = 100;
 /** Maximum number in a repetition such as `a{99}`. RE2 has the same limit. */
@@ -74,7 +77,7 @@ class Parser {
   #at = 0;
   #nesting = 0;
   #ignoresCase = false;
-  #stateCount = 0;
+  #size = 0;
 
   constructor(source: string) {
     this.#source = source;
@@ -88,9 +91,13 @@ class Parser {
   }
 
   #nextId(): number {
-    this.#stateCount += 1;
-    if (this.#stateCount > sizeMax) throw new SyntaxProblem('contains too many repetitions');
-    return this.#stateCount;
+    this.#grow(1);
+    return this.#size;
+  }
+
+  #grow(count: number): void {
+    this.#size += count;
+    if (this.#size > sizeMax) throw new SyntaxProblem('contains too many repetitions');
   }
 
   #take(sticky: RegExp): RegExpExecArray | undefined {
@@ -104,7 +111,11 @@ class Parser {
     const options = [this.#sequence()];
     while (this.#take(/\|/y) !== undefined) options.push(this.#sequence());
     if (options.length === 1) return options[0] as Part;
-    return (next) => this.#branch(options.map((option) => option(next)));
+    return (next) => {
+      // Each option counts for `sizeMax`, because even an empty option adds a target to the branch.
+      this.#grow(options.length);
+      return this.#branch(options.map((option) => option(next)));
+    };
   }
 
   #sequence(): Part {

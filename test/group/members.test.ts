@@ -276,6 +276,14 @@ test('a regular expression matches an internal topic only if it contains the nam
   expect(numbersIn(join('(orders|__consumer_offsets)').assigned)).toEqual([0, 0, 1]);
 });
 
+test('a member with more than four regular expressions cannot join', () => {
+  const stage = new CoordinatorHarness();
+  const join = (topics: string[]) => stage.callAndExpectAnswer(heartbeat('a', 0, { spec: spec({ topics }) }));
+  const topics = ['/a/', '/b/', '/c/', '/d/', 'orders', 'orders-*'];
+  expect(join([...topics, '/e/'])).toMatchObject({ problem: { type: 'limit-reached', limit: 'regexesPerMemberMax' } });
+  expect(join(topics)).toMatchObject({ type: 'done' });
+});
+
 test('a member whose topic names would not fit into its record cannot join', () => {
   const stage = new CoordinatorHarness();
   const topics = Array.from({ length: 100 }, (_, at) => `${at}-${'x'.repeat(9_000)}`);

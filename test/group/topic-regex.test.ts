@@ -67,6 +67,14 @@ test.each(['()', '(?i)', 'a{0}', '\\Q\\E'])(
   },
 );
 
+test('an empty alternative counts for the size limit in each repetition', () => {
+  expect(matches('(a||){100}', 'a'.repeat(50))).toBe(true);
+  expect(TopicRegex.parse(`(${'|'.repeat(100)}){1000}`)).toEqual({
+    ok: false,
+    problem: 'contains too many repetitions',
+  });
+});
+
 test('a hostile regular expression ends quickly', () => {
   const names = Array.from({ length: 200 }, (_, at) => at.toString(2).padStart(20, '0').repeat(12));
   const parsed = TopicRegex.parse('(0|1)*1(0|1){80}((0*)*)*x');
