@@ -200,16 +200,18 @@ class Parser {
   }
 
   #characterClass(): string {
-    let elements = this.#take(/\^/y) === undefined ? '' : '^';
+    const negation = this.#take(/\^/y)?.[0] ?? '';
+    // The set removes duplicates. With the flag `i`, JavaScript needs quadratic time to compile a class like `[\W\W…]`.
+    const elements = new Set<string>();
     let isFirst = true;
     while (isFirst || this.#take(/\]/y) === undefined) {
       isFirst = false;
       const named = this.#take(/\[:(\^?\w+):\]/y)?.[1];
       const known = named === undefined ? this.#take(/\\[dDsSwW]/y)?.[0] : namedClasses.get(named);
       if (named !== undefined && known === undefined) throw new SyntaxProblem(`contains the unknown class ${named}`);
-      elements += known ?? this.#range();
+      elements.add(known ?? this.#range());
     }
-    return elements;
+    return negation + [...elements].join('');
   }
 
   #range(): string {

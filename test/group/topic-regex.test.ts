@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { TopicRegex } from '../../src/group/topic-regex.ts';
 import * as fc from '../properties.ts';
 
@@ -73,6 +73,16 @@ test('an empty alternative counts for the size limit in each repetition', () => 
     ok: false,
     problem: 'contains too many repetitions',
   });
+});
+
+test('a character class is compiled without duplicate elements', () => {
+  const parsed = TopicRegex.parse(`(?i)[${'\\W'.repeat(100)}]`);
+  const tested = vi.spyOn(RegExp.prototype, 'test');
+  const isMatch = parsed.ok && parsed.value.matches('-');
+  const compiled = [...tested.mock.contexts];
+  tested.mockRestore();
+  expect(isMatch).toBe(true);
+  expect(compiled).toContainEqual(/[\W]/iu);
 });
 
 test('a hostile regular expression ends quickly', () => {
