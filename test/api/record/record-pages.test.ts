@@ -81,9 +81,9 @@ test('a value with thousands of nested levels is returned as text instead of JSO
 test('a record with very many empty headers is skipped before a search reads its headers', () => {
   const headers = Array.from({ length: 10_001 }, () => ({ name: '', value: null }));
   const batch = batchOf([{ key: null, value: null, headers, timestampMs: 1 }], {}, 'zstd');
-  expect(allOf(pagesOf([batch], { matches: () => expect.unreachable() }))).toMatchObject([
-    { records: [], unreadable: [{ message: expect.stringContaining('10001 headers') }] },
-  ]);
+  const [reply] = allOf(pagesOf([batch], { matches: () => expect.unreachable() }));
+  expect(reply?.records).toEqual([]);
+  expect(reply?.unreadable[0]?.message).toContain('10001 headers');
 });
 
 test('empty records are divided into several responses', () => {

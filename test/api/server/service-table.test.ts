@@ -148,7 +148,10 @@ test('an error in a request decoder ends the call with INTERNAL, and does not en
 
 test('an error during a stream of responses ends only the call, unless an invariant is violated', async () => {
   const faults = [new RangeError('Maximum call stack size exceeded'), new InvariantError('broken', {})];
-  const Echo = serverStreamMethod(healthRequestCodec, (call) => void call.onFault(faults.shift()));
+  const Echo = serverStreamMethod(healthRequestCodec, (call) => {
+    call.onFault(faults.shift());
+    return undefined;
+  });
   const server = new TestServer([{ ...echo(), methods: { Echo } }]);
   expect(detailsOf((await server.callUnary(path, hello)).status).reason).toBe('INTERNAL');
   expect(server.host.bugs).toEqual([]);
