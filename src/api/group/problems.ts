@@ -103,12 +103,7 @@ function refusalProblem(name: string, problem: GroupRefusal): ApiProblem {
         message: `the members of ${name} use Kafka's classic group protocol; send this request through the Kafka listener`,
       };
     case 'unknown-partition':
-      // The metadata of this broker may be behind. The client does not retry a call that fails with `unknown-topic`.
-      return {
-        error: 'coordinator-not-available',
-        message: `the commit for ${name} contains a partition that this broker does not know; retry if the partition is new`,
-        retryAfterMs: retryMs,
-      };
+      return unknownPartition(name);
     case 'unverified-transaction':
       return { error: 'invalid-transaction-state', message: `${name} is not in the open transaction of the producer` };
     case 'fenced-producer':
@@ -128,6 +123,15 @@ function refusalProblem(name: string, problem: GroupRefusal): ApiProblem {
     default:
       return assertUnreachable(problem);
   }
+}
+
+/** The metadata of this broker may be behind. The client does not retry a call that fails with `unknown-topic`. */
+function unknownPartition(name: string): ApiProblem {
+  return {
+    error: 'coordinator-not-available',
+    message: `the commit for ${name} contains a partition that this broker does not know; retry if the partition is new`,
+    retryAfterMs: retryMs,
+  };
 }
 
 export function noSuchPartition({ topic, topicId, partition }: PartitionRef & { readonly topic: string }): ApiProblem {
