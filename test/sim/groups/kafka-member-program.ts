@@ -40,6 +40,8 @@ interface Position {
   readonly ownership: PartitionOwnership;
   next: number;
   committed: number;
+  /** Number of reads at a node that did not lead the partition. The number selects the next node. */
+  misses: number;
 }
 
 export class KafkaMemberProgram {
@@ -134,7 +136,7 @@ export class KafkaMemberProgram {
         return owned.map((ownership) => {
           const row = rows.find(({ partitionIndex }) => partitionIndex === ownership.partition);
           const next = Math.max(0, row?.committedOffset ?? 0);
-          return { ownership, next, committed: next };
+          return { ownership, next, committed: next, misses: 0 };
         });
       if (!(await this.#heartbeat(generation))) return undefined;
     }
@@ -164,12 +166,12 @@ export class KafkaMemberProgram {
   async #read(position: Position): Promise<void> {
     const { ledger, awakeSinceMs } = this.#world;
     const { partition } = position.ownership;
-    const endpoint = threeBrokers[this.#turn % threeBrokers.length];
+    const endpoint = threeBrokers[position.misses % threeBrokers.length];
     assert(endpoint !== undefined, 'there are nodes to read from');
     const from = offset(position.next);
     const read = await fetchOnce(this.#ports.network.channel(endpoint), { topicId: this.#topicId, partition, from });
     // Another node leads the partition.
-    if (read === undefined) this.#turn += 1;
+    if (read === undefined) position.misses += 1;
     const end = read?.next ?? from;
     for (; position.next < end && this.#hasSession; position.next += 1) {
       ledger.onDelivered(position.ownership, position.next, awakeSinceMs());

@@ -282,6 +282,8 @@ export class LogWorkload {
         : { ...most, local: larger(how === 'local' ? wanted : below, most.local) };
     this.#subject.trace(`move start by ${how}: ${how === 'retention' ? JSON.stringify(rule) : wanted}`);
     const held = log.segments;
+    // A running truncation removes bytes that retention has counted.
+    const checksRetention = how === 'retention' && !this.#isCut;
     const moved =
       how === 'partition'
         ? log.advanceLogStart(wanted)
@@ -313,7 +315,7 @@ export class LogWorkload {
       );
       if (how === 'partition')
         assert(logStartOffset === larger(wanted, known.partition), 'the log start offset is the requested one', facts);
-      if (how === 'retention' && localLogStartOffset > known.local) this.#checkRetention(rule, localLogStartOffset);
+      if (checksRetention && localLogStartOffset > known.local) this.#checkRetention(rule, localLogStartOffset);
       if (localLogStartOffset > known.local)
         this.#subject.countEvent(how === 'local' ? 'log: local start moved' : 'log: segments deleted by retention');
       if (logStartOffset > known.partition) this.#subject.countEvent('log: partition start moved');
