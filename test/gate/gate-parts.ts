@@ -76,6 +76,7 @@ const simulated: readonly SeedsOf[] = [
     perMinute: 8_000,
   },
   { scenario: 'client', tested: 'producers of the client library', quick: 10, whole: 150, perMinute: 35 },
+  { scenario: 'kafka', tested: 'producers and consumers of the Kafka protocol', quick: 10, whole: 150, perMinute: 35 },
   { scenario: 'consumer', tested: 'consumers of the client library', quick: 10, whole: 150, perMinute: 50 },
   {
     scenario: 'groups',

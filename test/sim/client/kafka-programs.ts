@@ -162,7 +162,7 @@ class KafkaProducer {
       if (mustStop) return this.#giveUp(partition, pending, 'the outcome is unknown');
       const client = await this.#connections.toLeader(partition);
       const left = client === undefined ? pending : await this.#attempt(client, partition, pending, identity);
-      if (left === 'refused') return this.#giveUp(partition, pending, 'the broker refused the producer');
+      if (left === 'refused') return false;
       pending = left;
       if (pending.length > 0) await delay(this.#clock, retryMs);
     }
@@ -187,15 +187,19 @@ class KafkaProducer {
       return [];
     }
     const left: PendingBatch[] = [];
-    for (const batch of pending) {
+    for (const [at, batch] of pending.entries()) {
       const answer = await this.#connections.within(client, () => client.receive(produceApi, 9));
       const row = answer?.response.responses[0]?.partitionResponses[0];
       if (row?.errorCode === 0)
         this.#settle(partition, { type: 'ok', value: [row.baseOffset, batch.value] }, 'written');
       else if (row?.errorCode === errors.duplicate)
         this.#settle(partition, { type: 'ok', value: batch.value }, 'written');
-      else if (row !== undefined && fatalErrors.has(row.errorCode) && left.length === 0) return 'refused';
-      else {
+      else if (row !== undefined && fatalErrors.has(row.errorCode) && left.length === 0) {
+        // The earlier batches already have an outcome. The next request must not get the unread responses.
+        client.close();
+        this.#giveUp(partition, pending.slice(at), 'the broker refused the producer');
+        return 'refused';
+      } else {
         if (row === undefined || row.errorCode === errors.timedOut) batch.mayBeDone = true;
         left.push(batch);
       }
