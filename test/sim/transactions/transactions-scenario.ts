@@ -94,7 +94,8 @@ interface Fetched {
 class TransactionsRun implements ScenarioRun {
   readonly scope: FaultScope = faultScopeWith(...instances);
   readonly stepMsMean = 1_000;
-  readonly convergenceMsMax = 240_000;
+  /** If the producer table has only one entry, the copiers repeat hundreds of transactions, and need about 300 s. */
+  readonly convergenceMsMax = 600_000;
   readonly #simulation: Simulation;
   readonly #random: SimulatedRandom;
   readonly #partitionCount: number;
