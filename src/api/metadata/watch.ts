@@ -242,7 +242,7 @@ export class MetadataWatches {
   }
 
   /**
-   * Ends one watch of the user that has the most watches, so that one user cannot block the others. Does nothing and
+   * Ends one watch of the user that has the most watches, so that a user cannot block other users. Does nothing and
    * returns false if the new watch would give `user` the most watches.
    */
   #makeRoomFor({ user }: MetadataWatch): boolean {

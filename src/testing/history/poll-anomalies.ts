@@ -151,7 +151,7 @@ function followCommit(
   }
 }
 
-// The following functions report consumers that got a value twice. These functions also report a value that one
+// The following functions report consumers that got a value twice. These functions also report a value that a
 // consumer skipped but another client polled. `loss-anomalies.ts` reports values that no client polled.
 
 const names = {
