@@ -9,7 +9,7 @@ import { limitReached, type Assignment, type GroupRefusal, type Heartbeat, type 
 import type { GroupLimits, MemberState, MemberSpec } from './records.ts';
 import type { GroupEdit, Group } from './table.ts';
 import { TopicRegex } from './topic-regex.ts';
-import { matchTopics, noPartitions, regexIn } from './topics.ts';
+import { isTooComplex, matchTopics, noPartitions, regexIn } from './topics.ts';
 import { acknowledgeRevocation, assignedPartitions, rebalance, reconcile, type RebalanceContext } from './rebalance.ts';
 
 export interface DecideContext extends RebalanceContext {
@@ -168,6 +168,8 @@ function checkLimits(
   if (group === undefined && table.groups.size >= limits.groupsMax) return limitReached(limits, 'groupsMax');
   if (isNew && (group?.members.size ?? 0) >= limits.membersPerGroupMax)
     return limitReached(limits, 'membersPerGroupMax');
+  if (spec.topics.flatMap((topic) => regexIn(topic) ?? []).some((regex) => isTooComplex(topics, regex)))
+    return { type: 'invalid', field: 'member.topics', why: 'is too complex for the topic names of this cluster' };
   const partitions = matchTopics(topics, spec.topics).reduce((total, { partitionCount }) => total + partitionCount, 0);
   if (partitions > limits.partitionsPerGroupMax) return limitReached(limits, 'partitionsPerGroupMax');
   return undefined;

@@ -15,6 +15,7 @@ import {
   matchTopics,
   partitionsIn,
   type PartitionSet,
+  type TopicFacts,
   type TopicsView,
 } from './topics.ts';
 
@@ -43,9 +44,14 @@ export function rebalanceIfNeeded(edit: GroupEdit, groupId: GroupId, context: Re
 
 function computeTargets({ state, members }: Group, { topics }: RebalanceContext): ReadonlyMap<MemberId, PartitionSet> {
   const assignor = assignors[state?.assignor ?? 'balanced'];
+  // Most members have the same subscription, and a pattern must be compared with every topic name.
+  const matches = new Map<string, readonly TopicFacts[]>();
   return assignor(
     Array.from(members, ([memberId, { instanceId, rack, target, topics: subscription }]) => {
-      return { memberId, instanceId, rack, topics: matchTopics(topics, subscription), previous: target };
+      const key = JSON.stringify(subscription);
+      const matched = matches.get(key) ?? matchTopics(topics, subscription);
+      matches.set(key, matched);
+      return { memberId, instanceId, rack, topics: matched, previous: target };
     }),
   );
 }

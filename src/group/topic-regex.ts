@@ -27,6 +27,8 @@ interface Position {
   readonly states: readonly State[];
   readonly before: string;
   readonly next: Map<string, Position>;
+  /** True if a name that ends at this position is a match. The value is computed when the first name ends here. */
+  isMatch?: boolean;
 }
 
 /**
@@ -37,7 +39,11 @@ const sizeMax = 10_000;
 const nestingMax = 100;
 /** Maximum number in a repetition such as `a{99}`. RE2 has the same limit. */
 const repetitionsMax = 1_000;
-const knownPositionsMax = 1_000;
+/**
+ * Maximum number of states that one `TopicRegex` visits for all names together. An ordinary expression visits a few
+ * thousand states, because the result of each visit is cached.
+ */
+const visitsMax = 500_000;
 
 const isWord = (character: string): boolean => /^\w$/.test(character);
 const isWordBoundary: PositionTest = (before, after) => isWord(before) !== isWord(after);
@@ -251,6 +257,7 @@ export class TopicRegex {
    * a cached position.
    */
   readonly #known = new Map<string, Position>();
+  #visits = 0;
 
   private constructor(start: State) {
     this.#start = { states: [start], before: '', next: new Map() };
@@ -266,39 +273,45 @@ export class TopicRegex {
     }
   }
 
+  /** True if the expression has used up its work limit. From then on, the expression matches no name. */
+  get isExhausted(): boolean {
+    return this.#visits > visitsMax;
+  }
+
   matches(name: string): boolean {
     let position = this.#start;
-    for (const character of name) position = position.next.get(character) ?? this.#read(position, character);
-    return reachableStates(position, '').some(({ type }) => type === 'end');
+    for (const character of name) {
+      if (this.isExhausted) return false;
+      position = position.next.get(character) ?? this.#read(position, character);
+    }
+    position.isMatch ??= this.#reachableStates(position, '').some(({ type }) => type === 'end');
+    return position.isMatch;
   }
 
   #read(from: Position, character: string): Position {
     const states = new Set<State>();
-    for (const state of reachableStates(from, character))
+    for (const state of this.#reachableStates(from, character))
       if (state.type === 'read' && state.character.test(character)) states.add(state.next);
     const ids = Array.from(states, ({ id }) => id).sort((one, other) => one - other);
     // The key does not need the character itself. A test such as `\b` only checks whether the previous character is a
     // word character.
     const key = `${isWord(character)} ${ids.join()}`;
     const position = this.#known.get(key) ?? { states: [...states], before: character, next: new Map() };
-    if (this.#known.size >= knownPositionsMax) {
-      this.#known.clear();
-      this.#start.next.clear();
-    }
     this.#known.set(key, position);
     from.next.set(character, position);
     return position;
   }
-}
 
-function reachableStates({ states, before }: Position, after: string): readonly State[] {
-  const found = new Set<State>();
-  const left = [...states];
-  for (let state = left.pop(); state !== undefined; state = left.pop()) {
-    if (found.has(state)) continue;
-    found.add(state);
-    if (state.type === 'branch') left.push(...state.targets);
-    if (state.type === 'position' && state.test(before, after)) left.push(state.next);
+  #reachableStates({ states, before }: Position, after: string): readonly State[] {
+    const found = new Set<State>();
+    const left = [...states];
+    for (let state = left.pop(); state !== undefined; state = left.pop()) {
+      this.#visits += 1;
+      if (found.has(state)) continue;
+      found.add(state);
+      if (state.type === 'branch') left.push(...state.targets);
+      if (state.type === 'position' && state.test(before, after)) left.push(state.next);
+    }
+    return [...found];
   }
-  return [...found];
 }

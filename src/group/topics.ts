@@ -115,6 +115,14 @@ export function matchTopics(view: TopicsView, subscription: readonly string[]): 
   return [...matches.values()].sort((left, right) => (left.name < right.name ? -1 : 1));
 }
 
+/** Returns true if the regular expression reaches its work limit before it has tested all topics. */
+export function isTooComplex(view: TopicsView, regex: string): boolean {
+  const parsed = TopicRegex.parse(regex);
+  if (!parsed.ok) return false;
+  for (const topic of view.all()) parsed.value.matches(topic.name);
+  return parsed.value.isExhausted;
+}
+
 /**
  * In a pattern, `*` matches any number of characters, and `?` matches one character. If a character does not match, the
  * function backtracks to the last `*`, and lets it match one more character. It never backtracks to an earlier `*`, so

@@ -380,5 +380,7 @@ async function listTransactions(
       if (isLong && isWanted) transactionStates.push({ transactionalId, producerId, transactionState });
     }
   }
+  if (pattern.value.isExhausted)
+    return { errorCode: groupErrors.invalidRegularExpression, unknownStateFilters, transactionStates: [] };
   return { errorCode: kafkaErrors.none, unknownStateFilters, transactionStates };
 }

@@ -284,6 +284,13 @@ test('a member with more than four regular expressions cannot join', () => {
   expect(join(topics)).toMatchObject({ type: 'done' });
 });
 
+test('a member cannot join if its regular expression needs too much work for the existing topics', () => {
+  const stage = new CoordinatorHarness({ topics: topicsWith({ ['a'.repeat(200)]: 1 }) });
+  const join = (regex: string) => stage.callAndExpectAnswer(heartbeat('a', 0, { spec: spec({ topics: [regex] }) }));
+  expect(join('/((.?){1000}){3}/')).toMatchObject({ problem: { type: 'invalid', field: 'member.topics' } });
+  expect(join('/(.?){200}/')).toMatchObject({ type: 'done' });
+});
+
 test('a member whose topic names would not fit into its record cannot join', () => {
   const stage = new CoordinatorHarness();
   const topics = Array.from({ length: 100 }, (_, at) => `${at}-${'x'.repeat(9_000)}`);

@@ -90,3 +90,20 @@ test('a hostile regular expression ends quickly', () => {
   const parsed = TopicRegex.parse('(0|1)*1(0|1){80}((0*)*)*x');
   expect(names.filter((name) => parsed.ok && parsed.value.matches(name))).toEqual([]);
 });
+
+test('an expression that has used up its work limit matches no name', () => {
+  const parsed = TopicRegex.parse('((.?){1000}){3}');
+  const results = ['a', 'a'.repeat(249), 'a'].map((name) => parsed.ok && parsed.value.matches(name));
+  expect(results).toEqual([true, false, false]);
+});
+
+test('ordinary expressions stay below the work limit with 100,000 topics', () => {
+  const names = Array.from({ length: 100_000 }, (_, at) => `team-${at % 97}.orders-${at.toString(36)}.v${at % 3}`);
+  const listed = names.slice(0, 150).join('|').replaceAll('.', '\\.');
+  for (const source of ['.*', '.*orders.*\\.v[12]', '.*(orders|payments|audit|users)-[a-z0-9]{1,8}.*', listed]) {
+    const parsed = TopicRegex.parse(source);
+    const count = names.filter((name) => parsed.ok && parsed.value.matches(name)).length;
+    const reference = new RegExp(`^(?:${source})$`);
+    expect(count).toBe(names.filter((name) => reference.test(name)).length);
+  }
+});

@@ -249,6 +249,15 @@ export const groupMutants: readonly Mutant[] = [
     breaks: /an empty alternative counts for the size limit/,
   },
   {
+    id: 'GRL09',
+    bug: 'a regular expression has no work limit',
+    file: 'src/group/topic-regex.ts',
+    find: 'this.#visits += 1;',
+    replace: '',
+    tests: ['test/group/topic-regex.test.ts'],
+    breaks: /used up its work limit/,
+  },
+  {
     id: 'GRL02',
     bug: 'a member can subscribe with any number of regular expressions',
     file: 'src/group/members.ts',
