@@ -122,16 +122,22 @@ async function run({ host: number, isRoot, command }: GuideLine, root: string): 
   process.stdout.write(`host${number}$ ${command}\n${running.output}`);
   if (running.child.exitCode !== 0) throw new Error(`the command failed with exit code ${running.child.exitCode}`);
   [, printed.PASSWORD] = /^password of \w+: (.+)$/m.exec(running.output) ?? ['', printed.PASSWORD];
-  if (command.includes('context add prod')) await untilReady(host);
+  // This command succeeds when the cluster has a leader and three active brokers.
+  if (command.includes('context add prod'))
+    await untilSuccess(host, 'odradek topic create ready --replicas 3 --dry-run');
+  // A test types the next line faster than a person. A node can need a moment to apply the new ACL.
+  const [, user] = /^odradek acl allow (\w+)/.exec(command) ?? [];
+  if (user === undefined) return;
+  for (const other of hosts.keys())
+    await untilSuccess(host, `odradek --context prod --brokers 10.0.0.${other}:7081 acl list | grep ${user}`);
 }
 
-/** Waits until the cluster has a leader and three active brokers. */
-async function untilReady(host: Host): Promise<void> {
+async function untilSuccess(host: Host, command: string): Promise<void> {
   for (const untilMs = Date.now() + commandMsMax; ;) {
-    const running = start(host, 'odradek topic create ready --replicas 3 --dry-run');
+    const running = start(host, command);
     await once(running.child, 'close');
     if (running.child.exitCode === 0) return;
-    if (Date.now() > untilMs) throw new Error(`the cluster is not ready: ${running.output}`);
+    if (Date.now() > untilMs) throw new Error(`the command ${command} does not succeed: ${running.output}`);
   }
 }
 
