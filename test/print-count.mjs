@@ -8,7 +8,9 @@
 import { readFileSync } from 'node:fs';
 
 const [resultsPath = 'build/test-results.json', exitStatus = '0'] = process.argv.slice(2);
-const { passed, failed } = countOf(readResults(resultsPath));
+const results = readResults(resultsPath);
+const { passed, failed } = countOf(results);
+printFailures(results);
 const failedElsewhere = failed === 0 && (exitStatus !== '0' || passed === 0) ? 1 : 0;
 console.log(`${passed} passed, ${failed + failedElsewhere} failed`);
 process.exitCode = passed > 0 && failed + failedElsewhere === 0 ? 0 : 1;
@@ -20,6 +22,14 @@ function readResults(path) {
     console.error(`no results in ${path}: ${problem.message}`);
     return { testResults: [] };
   }
+}
+
+/** Repeats each failure in one line, because readers of a long log often see only its end. */
+function printFailures({ testResults }) {
+  for (const { name, assertionResults } of testResults)
+    for (const { status, title, failureMessages = [] } of assertionResults)
+      if (status === 'failed')
+        console.error(`failed: ${name}: ${title}: ${failureMessages[0]?.split('\n', 1)[0].slice(0, 200)}`);
 }
 
 /** If all tests of a failed file passed, the error happened while the file was loaded or cleaned up. */
