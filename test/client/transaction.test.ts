@@ -18,7 +18,7 @@ let client: OdradekClient;
 beforeAll(async () => {
   cluster = await startCluster({ brokers: 3 });
   client = await cluster.connect();
-}, 60_000);
+});
 
 afterAll(() => cluster.close());
 
@@ -79,7 +79,7 @@ test('the program of the guide writes one invoice for each order, although the p
   await run();
   await cluster.nodes[0]?.start();
   expect(await readAll('invoices')).toEqual(orders.map((order) => `invoice for ${order}`));
-}, 60_000);
+});
 
 test('a failed transaction writes nothing, and the consumer reads its records again', async () => {
   await write('tasks', ['a', 'b']);
@@ -100,7 +100,7 @@ test('a failed transaction writes nothing, and the consumer reads its records ag
   expect(seen.sort()).toEqual(['a', 'a', 'b', 'b']);
   expect(await readAll('results')).toEqual(['a', 'b']);
   expect(await committed('workers')).toBe(2);
-}, 60_000);
+});
 
 test('a transaction without a valid offset commit writes no records', async () => {
   await write('parcels', ['a']);
@@ -116,7 +116,7 @@ test('a transaction without a valid offset commit writes no records', async () =
   await expect(packed).rejects.toMatchObject({ mayHaveHappened: false, action: 'rejoin-group' });
   await consumer.close();
   expect(await readAll('labels')).toEqual([]);
-}, 60_000);
+});
 
 test('a transaction commits records only in their order', async () => {
   await client.admin().topics.create('lines', { partitions: 1 });
@@ -134,7 +134,7 @@ test('a transaction commits records only in their order', async () => {
   expect(again.map(textOf)).toEqual(['a', 'b']);
   for (const line of again) await commit(line);
   expect(await committed('printers')).toBe(2);
-}, 60_000);
+});
 
 test('records that do not fit into one batch are written in their order', async () => {
   await client.admin().topics.create('pages', { partitions: 1, configs: { 'max.message.bytes': 20_000 } });
@@ -145,7 +145,7 @@ test('records that do not fit into one batch are written in their order', async 
   const read: string[] = [];
   for await (const record of client.consumer({ topics: ['pages'], until: 'end' })) read.push(textOf(record));
   expect(read).toEqual(pages);
-}, 60_000);
+});
 
 test('a repeated request has no second effect, and a late copy of an earlier request has no effect', async () => {
   const { topicId } = await client.admin().topics.create('letters', { partitions: 1 });
@@ -167,7 +167,7 @@ test('a repeated request has no second effect, and a late copy of an earlier req
   );
   expect(await transact(1, 'a')).toContain('the latest request with this transactional id has the request_number 2');
   expect(await readAll('letters')).toEqual(['a', 'b']);
-}, 60_000);
+});
 
 test('a transaction with one batch needs no coordinator, and writes its records once although the leader fails', async () => {
   await client.admin().topics.create('stamps', { partitions: 1, replicationFactor: 3 });
@@ -185,7 +185,7 @@ test('a transaction with one batch needs no coordinator, and writes its records 
   const ids: string[] = [];
   for await (const { transactionalId } of client.admin().transactions.list()) ids.push(transactionalId);
   expect(ids.filter((id) => id.startsWith('collector'))).toEqual([]);
-}, 60_000);
+});
 
 test('a transaction fails if another program has written to a partition whose end offset it expects', async () => {
   await client.admin().topics.create('accounts', { partitions: 2 });
@@ -203,4 +203,4 @@ test('a transaction fails if another program has written to a partition whose en
     transaction.expectEnd({ topic: 'accounts', partition: 0 }, 0),
   );
   await expect(lacksRecord).rejects.toThrow('has no record for it');
-}, 60_000);
+});

@@ -8,7 +8,7 @@ import { ProcessFixture, freeQuorumPort } from './node-process.ts';
 const bench = new ProcessFixture();
 afterAll(() => bench.stopAll());
 
-test('a single-node dev cluster creates missing topics, and keeps their records', { timeout: 60_000 }, async () => {
+test('a single-node dev cluster creates missing topics, and keeps their records', async () => {
   const port = await freeQuorumPort(1);
   const words = ['--data', bench.folder(), '--port', String(port)];
   const brokers = ['-b', `127.0.0.1:${port}`];
@@ -32,24 +32,20 @@ test('a single-node dev cluster creates missing topics, and keeps their records'
   expect(await second.end('SIGTERM')).toBe(0);
 });
 
-test(
-  'three nodes in one process replicate, and an ephemeral cluster leaves no files behind',
-  { timeout: 60_000 },
-  async () => {
-    const port = await freeQuorumPort(3);
-    const temporary = bench.folder();
-    const cluster = await bench.dev(['--brokers', '3', '--ephemeral', '--port', String(port)], { TMPDIR: temporary });
-    const brokers = ['-b', `127.0.0.1:${port + 2}`];
-    await bench.run([...brokers, 'produce', 'greetings'], {}, 'hello\n');
-    const topic = await bench.run([...brokers, '-o', 'json', 'topic', 'describe', 'greetings']);
-    expect(JSON.parse(topic.stdout)).toMatchObject({ partitions: [{ inSyncIds: { length: 3 } }] });
-    expect(readdirSync(temporary)).toHaveLength(1);
-    expect(await cluster.end('SIGINT')).toBe(0);
-    expect(readdirSync(temporary)).toEqual([]);
-  },
-);
+test('three nodes in one process replicate, and an ephemeral cluster leaves no files behind', async () => {
+  const port = await freeQuorumPort(3);
+  const temporary = bench.folder();
+  const cluster = await bench.dev(['--brokers', '3', '--ephemeral', '--port', String(port)], { TMPDIR: temporary });
+  const brokers = ['-b', `127.0.0.1:${port + 2}`];
+  await bench.run([...brokers, 'produce', 'greetings'], {}, 'hello\n');
+  const topic = await bench.run([...brokers, '-o', 'json', 'topic', 'describe', 'greetings']);
+  expect(JSON.parse(topic.stdout)).toMatchObject({ partitions: [{ inSyncIds: { length: 3 } }] });
+  expect(readdirSync(temporary)).toHaveLength(1);
+  expect(await cluster.end('SIGINT')).toBe(0);
+  expect(readdirSync(temporary)).toEqual([]);
+});
 
-test('ctrl-C stops the dev cluster also before it is ready', { timeout: 60_000 }, async () => {
+test('ctrl-C stops the dev cluster also before it is ready', async () => {
   const words = ['--ephemeral', '--verbose', '--port', String(await freeQuorumPort(1))];
   const cluster = await bench.dev(words, {}, 'the node serves');
   expect(await cluster.end('SIGINT')).toBe(0);

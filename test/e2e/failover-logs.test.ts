@@ -82,4 +82,4 @@ test('a killed leader is replaced before its session times out, and no warning i
   const electedMs = Math.max(...timesOf('committed its first entry as leader').filter((timeMs) => timeMs < fencedMs));
   expect(fencedMs - electedMs).toBeLessThan(brokerSessionMsDefault);
   for (const each of clients) each.close();
-}, 60_000);
+});

@@ -19,7 +19,7 @@ let quorum: SecureQuorum;
 
 beforeAll(async () => {
   quorum = await SecureQuorum.start();
-}, 60_000);
+});
 
 afterAll(async () => {
   // On a busy machine, the leader can also change without an attack. `make hostile` tests that it does not change.
@@ -28,7 +28,6 @@ afterAll(async () => {
 
 test.each(['logins with half a TLS handshake', 'logins with wrong passwords'])(
   'a client continues to write during %s, and the node needs little memory',
-  { timeout: 60_000 },
   async (name) => {
     const { api, certificates, topicId, partition, pid } = quorum.target;
     const client = new BrokerClient(api, readAdmin(certificates));

@@ -37,7 +37,7 @@ test('invalid batches get their errors, and blocked readers are disconnected bef
   expect(node.events.filter(({ level }) => level === 'error')).toEqual([]);
   client.close();
   expect(await node.end('SIGTERM')).toBe(0);
-}, 60_000);
+});
 
 test('a new client is served with any number of idle streams of other clients', async () => {
   const node = await bench.serve(bench.folder(), ['node.roles=quorum,broker']);

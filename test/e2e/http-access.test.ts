@@ -44,7 +44,7 @@ beforeAll(async () => {
   };
   topicId = await createTopic();
   await call('admin', 'odradek.v1.SecurityService/SetPassword', { user, password });
-}, 60_000);
+});
 
 /** The broker can need a moment for its registration. */
 async function createTopic(): Promise<string> {

@@ -50,7 +50,7 @@ test('without a quorum the status command reports that there is none', async () 
   expect(stderr).toContain('make quorum');
 });
 
-test('three voters elect a leader, and a new leader when the first is killed', { timeout: 60_000 }, async () => {
+test('three voters elect a leader, and a new leader when the first is killed', async () => {
   expect(await local('quorum')).toMatchObject({ exitCode: 0, stderr: '' });
   const before = await quorumFrom(1);
   const leader = before.leaderId ?? 0;
@@ -88,7 +88,7 @@ test('a closed output pipe causes no stack trace, and the nodes continue', async
   expect(stdout).toMatch(/^voter 1 .*\n$/);
 });
 
-test('the status comes from another node if the first node hangs', { timeout: 60_000 }, async () => {
+test('the status comes from another node if the first node hangs', async () => {
   const pid = Number(readFileSync(join(data, 'voter-1.pid'), 'utf8'));
   process.kill(pid, 'SIGSTOP');
   try {
@@ -104,7 +104,7 @@ test('the status comes from another node if the first node hangs', { timeout: 60
   }
 });
 
-test('the status of nodes that do not respond is an error in readable text', { timeout: 30_000 }, async () => {
+test('the status of nodes that do not respond is an error in readable text', async () => {
   const pids = [1, 2, 3].map((voter) => Number(readFileSync(join(data, `voter-${voter}.pid`), 'utf8')));
   for (const pid of pids) process.kill(pid, 'SIGSTOP');
   const { exitCode, stderr } = await local('status').finally(() => {
@@ -136,7 +136,7 @@ test('a quorum of another size is rejected on the same data', async () => {
   expect(stderr).toContain('contains a quorum of 3');
 });
 
-test('a stop leaves the data and no process', { timeout: 60_000 }, async () => {
+test('a stop leaves the data and no process', async () => {
   const { exitCode, stdout } = await local('down');
   expect(exitCode).toBe(0);
   expect(stdout.match(/stopped/g)).toHaveLength(3);
@@ -144,26 +144,22 @@ test('a stop leaves the data and no process', { timeout: 60_000 }, async () => {
   expect(existsSync(join(data, 'voter-1.pid'))).toBe(false);
 });
 
-test(
-  'voters and brokers run in separate processes, and records survive the loss of a broker',
-  { timeout: 90_000 },
-  async () => {
-    data = dataOfCluster;
-    const up = await local('up', '2');
-    expect(up).toMatchObject({ exitCode: 0, stderr: '' });
-    expect(up.stdout).toContain('3 voters and 2 brokers');
-    const [first, second] = [11, 12].map((id) => `127.0.0.1:${firstPort + id - 1}`);
-    const ask = (...words: string[]) => bench.run(['-b', `${first},${second}`, ...words], {}, 'a record\n');
-    expect(await ask('topic', 'create', 'orders', '--replication-factor', '2')).toMatchObject({ exitCode: 0 });
-    expect(await ask('produce', 'orders')).toMatchObject({ exitCode: 0 });
-    process.kill(Number(readFileSync(join(data, 'broker-11.pid'), 'utf8')), 'SIGKILL');
-    await expect
-      .poll(async () => (await ask('consume', 'orders', '-n', '1')).stdout, { timeout: 20_000 })
-      .toContain('a record');
+test('voters and brokers run in separate processes, and records survive the loss of a broker', async () => {
+  data = dataOfCluster;
+  const up = await local('up', '2');
+  expect(up).toMatchObject({ exitCode: 0, stderr: '' });
+  expect(up.stdout).toContain('3 voters and 2 brokers');
+  const [first, second] = [11, 12].map((id) => `127.0.0.1:${firstPort + id - 1}`);
+  const ask = (...words: string[]) => bench.run(['-b', `${first},${second}`, ...words], {}, 'a record\n');
+  expect(await ask('topic', 'create', 'orders', '--replication-factor', '2')).toMatchObject({ exitCode: 0 });
+  expect(await ask('produce', 'orders')).toMatchObject({ exitCode: 0 });
+  process.kill(Number(readFileSync(join(data, 'broker-11.pid'), 'utf8')), 'SIGKILL');
+  await expect
+    .poll(async () => (await ask('consume', 'orders', '-n', '1')).stdout, { timeout: 20_000 })
+    .toContain('a record');
 
-    expect(await local('quorum')).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('make up') as string });
-    const down = await local('down');
-    expect(down.stdout.match(/stopped/g)).toHaveLength(4);
-    expect(down.stdout).toContain('again with: make up');
-  },
-);
+  expect(await local('quorum')).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('make up') as string });
+  const down = await local('down');
+  expect(down.stdout.match(/stopped/g)).toHaveLength(4);
+  expect(down.stdout).toContain('again with: make up');
+});

@@ -27,7 +27,7 @@ beforeAll(async () => {
   const settings = [`path=${folder}`, ...tokens].map((setting) => `security.${setting}`);
   node = await bench.serve(bench.folder(), [...settings, 'kafka.listen=127.0.0.1:0', 'log.level=debug']);
   for (const topic of ['orders', 'salaries', 'payments']) await admin(['topic', 'create', topic]);
-}, 60_000);
+});
 afterAll(() => bench.stopAll());
 
 async function admin(words: readonly string[], input?: string): Promise<string> {
@@ -43,7 +43,7 @@ function shortToken(): string {
   return signToken(key, claimsOf('bob', { exp: Math.floor(Date.now() / 1000) - 7 }));
 }
 
-test('clients of all APIs log in with tokens, and continue when their tokens expire', { timeout: 60_000 }, async () => {
+test('clients of all APIs log in with tokens, and continue when their tokens expire', async () => {
   await admin(['acl', 'allow', 'bob', 'read,write', 'topic:payments']);
   const client = await connect({ brokers: [node.api], tls: { ca, token: shortToken }, timeoutMs: 5_000 });
   const sasl = { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: shortToken() }) } as const;
@@ -109,69 +109,65 @@ test('a command without credentials or without the CA explains which option is m
   expect(withoutCa.exitCode).toBe(5);
 });
 
-test(
-  'clients of both APIs log in with a password, and no output contains the password',
-  { timeout: 60_000 },
-  async () => {
-    await admin(['user', 'set', 'alice', '--password-stdin'], `${password}\n`);
-    await admin(['acl', 'allow', 'alice', 'read,write', 'topic:orders']);
+test('clients of both APIs log in with a password, and no output contains the password', async () => {
+  await admin(['user', 'set', 'alice', '--password-stdin'], `${password}\n`);
+  await admin(['acl', 'allow', 'alice', 'read,write', 'topic:orders']);
 
-    const withPassword = (typed: string) =>
-      connect({ brokers: [node.api], tls: { ca, login: { user: 'alice', password: typed } }, timeoutMs: 5_000 });
-    const client = await withPassword(password);
-    await client.producer().send('orders', { value: 'from the library' });
-    const topics = [];
-    for await (const { name } of client.admin().topics.list()) topics.push(name);
-    expect(topics).toContain('orders');
-    expect(topics).not.toContain('salaries');
-    await expect(client.producer().send('salaries', { value: 'x' })).rejects.toThrow(/no permission/);
-    await client.close();
-    await expect(withPassword('another-password')).rejects.toThrow(/password is wrong/);
+  const withPassword = (typed: string) =>
+    connect({ brokers: [node.api], tls: { ca, login: { user: 'alice', password: typed } }, timeoutMs: 5_000 });
+  const client = await withPassword(password);
+  await client.producer().send('orders', { value: 'from the library' });
+  const topics = [];
+  for await (const { name } of client.admin().topics.list()) topics.push(name);
+  expect(topics).toContain('orders');
+  expect(topics).not.toContain('salaries');
+  await expect(client.producer().send('salaries', { value: 'x' })).rejects.toThrow(/no permission/);
+  await client.close();
+  await expect(withPassword('another-password')).rejects.toThrow(/password is wrong/);
 
-    for (const mechanism of ['plain', 'scram-sha-256', 'scram-sha-512'] as const) {
-      const sasl = { mechanism, username: 'alice', password } as SASLOptions;
-      const kafka = new Kafka({ brokers: [node.kafka], ssl: { ca }, sasl, logLevel: logLevel.NOTHING });
-      const producer = kafka.producer({ allowAutoTopicCreation: false, retry: { retries: 0 } });
-      await producer.connect();
-      expect(await producer.send({ topic: 'orders', messages: [{ value: mechanism }] })).toMatchObject([
-        { errorCode: 0 },
-      ]);
-      await expect(producer.send({ topic: 'salaries', messages: [{ value: 'x' }] })).rejects.toThrow(/[Aa]uthoriz/);
-      await producer.disconnect();
-    }
-    const login = ['-b', node.api, '--ca', join(folder, 'ca.crt'), '--user', 'alice'];
-    const written = await bench.run([...login, 'produce', 'orders'], { ODRADEK_PASSWORD: password }, 'typed\n');
-    expect(written.exitCode, written.stderr).toBe(0);
-    const denied = node.events.filter(({ msg }) => msg === 'rejected a request, because no ACL allows it');
-    expect(denied.map(({ name, operation }) => [name, operation])).not.toContainEqual(['orders', 'describe-configs']);
-    expect(await admin(['consume', 'orders'])).toBe('from the library\nplain\nscram-sha-256\nscram-sha-512\ntyped\n');
+  for (const mechanism of ['plain', 'scram-sha-256', 'scram-sha-512'] as const) {
+    const sasl = { mechanism, username: 'alice', password } as SASLOptions;
+    const kafka = new Kafka({ brokers: [node.kafka], ssl: { ca }, sasl, logLevel: logLevel.NOTHING });
+    const producer = kafka.producer({ allowAutoTopicCreation: false, retry: { retries: 0 } });
+    await producer.connect();
+    expect(await producer.send({ topic: 'orders', messages: [{ value: mechanism }] })).toMatchObject([
+      { errorCode: 0 },
+    ]);
+    await expect(producer.send({ topic: 'salaries', messages: [{ value: 'x' }] })).rejects.toThrow(/[Aa]uthoriz/);
+    await producer.disconnect();
+  }
+  const login = ['-b', node.api, '--ca', join(folder, 'ca.crt'), '--user', 'alice'];
+  const written = await bench.run([...login, 'produce', 'orders'], { ODRADEK_PASSWORD: password }, 'typed\n');
+  expect(written.exitCode, written.stderr).toBe(0);
+  const denied = node.events.filter(({ msg }) => msg === 'rejected a request, because no ACL allows it');
+  expect(denied.map(({ name, operation }) => [name, operation])).not.toContainEqual(['orders', 'describe-configs']);
+  expect(await admin(['consume', 'orders'])).toBe('from the library\nplain\nscram-sha-256\nscram-sha-512\ntyped\n');
 
-    const withoutName = await bench.run(['-b', node.api, 'acl', 'allow', 'alice', 'read', 'topic']);
-    expect(withoutName.stderr).toContain('topic:NAME');
-    await admin(['acl', 'delete', 'alice', 'all', 'topic:orders']);
-    expect(await admin(['-o', 'json', 'acl', 'list'])).not.toContain('alice');
-    for (const topic of ['orders', 'payments']) await admin(['acl', 'allow', 'alice', 'read,write', `topic:${topic}`]);
-    await admin(['user', 'limit', 'alice', '--produce', '10MiB']);
-    expect(await admin(['user', 'delete', 'alice'])).toContain('deleted from alice: password, 4 ACLs, limits\n');
-    for (const list of [
-      ['user', 'list'],
-      ['user', 'limits'],
-      ['acl', 'list'],
-    ])
-      expect(await admin(['-o', 'json', ...list])).not.toContain('alice');
-    await expect(withPassword(password)).rejects.toThrow(/password is wrong/);
+  const withoutName = await bench.run(['-b', node.api, 'acl', 'allow', 'alice', 'read', 'topic']);
+  expect(withoutName.stderr).toContain('topic:NAME');
+  await admin(['acl', 'delete', 'alice', 'all', 'topic:orders']);
+  expect(await admin(['-o', 'json', 'acl', 'list'])).not.toContain('alice');
+  for (const topic of ['orders', 'payments']) await admin(['acl', 'allow', 'alice', 'read,write', `topic:${topic}`]);
+  await admin(['user', 'limit', 'alice', '--produce', '10MiB']);
+  expect(await admin(['user', 'delete', 'alice'])).toContain('deleted from alice: password, 4 ACLs, limits\n');
+  for (const list of [
+    ['user', 'list'],
+    ['user', 'limits'],
+    ['acl', 'list'],
+  ])
+    expect(await admin(['-o', 'json', ...list])).not.toContain('alice');
+  await expect(withPassword(password)).rejects.toThrow(/password is wrong/);
 
-    const logs = node.events.filter(({ component }) => component === 'audit').map(({ msg }) => msg);
-    expect(logs).toContain('a client logged in with its password');
-    expect(logs).toContain('rejected a login with a wrong user name or password');
-    await admin(['-o', 'json', 'user', 'list']);
-    await admin(['quorum', 'shell', 'ls', 'records']);
-    const records = await admin(['-o', 'json', 'rpc', 'odradek.v1.QuorumService/GetMetadataRecords']);
-    const printed = await bench.run(['server', '--print-config', '--set', `security.path=${folder}`]);
-    const everything = [...outputs, node.stdout, printed.stdout, (await node.page('/metrics')).text].join('\n');
-    expect(everything).not.toContain(password);
-    expect(everything).not.toContain('another-password');
-    expect(everything).not.toContain('PRIVATE KEY');
-    expect(records).not.toBe('');
-  },
-);
+  const logs = node.events.filter(({ component }) => component === 'audit').map(({ msg }) => msg);
+  expect(logs).toContain('a client logged in with its password');
+  expect(logs).toContain('rejected a login with a wrong user name or password');
+  await admin(['-o', 'json', 'user', 'list']);
+  await admin(['quorum', 'shell', 'ls', 'records']);
+  const records = await admin(['-o', 'json', 'rpc', 'odradek.v1.QuorumService/GetMetadataRecords']);
+  const printed = await bench.run(['server', '--print-config', '--set', `security.path=${folder}`]);
+  const everything = [...outputs, node.stdout, printed.stdout, (await node.page('/metrics')).text].join('\n');
+  expect(everything).not.toContain(password);
+  expect(everything).not.toContain('another-password');
+  expect(everything).not.toContain('PRIVATE KEY');
+  expect(records).not.toBe('');
+});

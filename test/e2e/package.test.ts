@@ -74,7 +74,7 @@ test('the package holds what users need, and nothing else', () => {
   expect(files.filter((name) => /\.map$|\.test\.|(?<!\.d)\.ts$/.test(name))).toEqual([]);
 });
 
-test('the first program of the guide runs in another project', { timeout: 60_000 }, () => {
+test('the first program of the guide runs in another project', () => {
   writeFileSync(join(project, 'first.js'), programOfGuide('js').replace("'localhost:7091'", 'process.env.BROKER'));
   const start = `import { startCluster } from 'odradek/testing';
     const cluster = await startCluster({ ports: true });
@@ -86,7 +86,7 @@ test('the first program of the guide runs in another project', { timeout: 60_000
   expect({ stdout, stderr }).toEqual({ stdout: 'ada: hello\n', stderr: '' });
 });
 
-test('the first test of the testing guide passes in another project', { timeout: 60_000 }, () => {
+test('the first test of the testing guide passes in another project', () => {
   writeFileSync(join(project, 'first.test.mjs'), programOfGuide('js', 'testing'));
   const { NODE_TEST_CONTEXT: _context, ...env } = process.env;
   const words = ['--test', 'first.test.mjs'];

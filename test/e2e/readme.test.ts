@@ -51,7 +51,7 @@ test('the README contains runnable lines of every kind', () => {
 });
 
 for (const [at, line] of lines.entries()) {
-  test(`example ${at + 1} works: ${line}`, { timeout: 60_000 }, async () => {
+  test(`example ${at + 1} works: ${line}`, async () => {
     for (const { program, words } of commandsFor(line)) {
       const { exitCode, stdout, stderr } = await run(program, words);
       expect(exitCode, `${program} ${words.join(' ')}\n${stdout}${stderr}`).toBe(0);

@@ -69,4 +69,4 @@ test('a full disk serves reads and deletions, rejects records with its own error
   expect((await client.health()).map(({ code }) => code)).not.toContain('DISK_FULL');
   client.close();
   expect(await node.end('SIGTERM')).toBe(0);
-}, 60_000);
+});

@@ -76,7 +76,7 @@ test('a node stores its compiled code, and the next start uses it', async () => 
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
-}, 30_000);
+});
 
 test('a command stores its compiled code for the next run, with any arguments', () => {
   const copy = mkdtempSync(`${folder}-`);

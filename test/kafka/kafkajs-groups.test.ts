@@ -19,7 +19,7 @@ beforeAll(async () => {
     logLevel: logLevel.NOTHING,
     retry: { initialRetryTime: 50, retries: 50 },
   });
-}, 60_000);
+});
 
 afterAll(() => cluster.close());
 

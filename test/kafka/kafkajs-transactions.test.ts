@@ -9,7 +9,7 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   cluster = await startCluster({ brokers: 3, kafka: true });
-}, 60_000);
+});
 
 afterAll(() => cluster.close());
 

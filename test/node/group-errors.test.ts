@@ -36,7 +36,7 @@ beforeAll(async () => {
   const member = { topics: ['orders'] };
   expect(await beat({ memberId: 'first', member })).toBe('ok');
   expect(await beat({ memberId: 'second', member })).toBe('ok');
-}, 60_000);
+});
 
 const words = (count: number): string[] => Array.from({ length: count }, (_, at) => `topic-${at}`);
 

@@ -280,28 +280,24 @@ test('a thousand idle partitions send nothing and have no timer, and an idle con
   expect(stage.broker(2).lines.at(-1)).toBe('1/3 progress 5000');
 });
 
-test(
-  'the transport distinguishes partitions even if it has more partitions than partition numbers',
-  { timeout: 30_000 },
-  async () => {
-    const stage = new TransportHarness({ limits: { controlMessagesMax: 80_000 } });
-    await stage.advance(10);
-    stage.runOn(1, (transport) => {
-      for (let partition = 0; partition < 70_000; partition += 1)
-        transport.send(second, keyOf(partition), progress(partition));
-    });
-    await stage.advance(1000);
-    stage.runOn(1, (transport) => {
-      for (const partition of [0, 1, 69_999, 40_000]) transport.send(second, keyOf(partition), progress(partition));
-    });
-    await stage.advance(1000);
-    const { received } = stage.broker(2);
-    expect(received).toHaveLength(70_004);
-    expect(
-      received.every(({ partition, message }) => message.type === 'progress' && message.written === offset(partition)),
-    ).toBe(true);
-  },
-);
+test('the transport distinguishes partitions even if it has more partitions than partition numbers', async () => {
+  const stage = new TransportHarness({ limits: { controlMessagesMax: 80_000 } });
+  await stage.advance(10);
+  stage.runOn(1, (transport) => {
+    for (let partition = 0; partition < 70_000; partition += 1)
+      transport.send(second, keyOf(partition), progress(partition));
+  });
+  await stage.advance(1000);
+  stage.runOn(1, (transport) => {
+    for (const partition of [0, 1, 69_999, 40_000]) transport.send(second, keyOf(partition), progress(partition));
+  });
+  await stage.advance(1000);
+  const { received } = stage.broker(2);
+  expect(received).toHaveLength(70_004);
+  expect(
+    received.every(({ partition, message }) => message.type === 'progress' && message.written === offset(partition)),
+  ).toBe(true);
+});
 
 test('a closed transport ends its waiting pushes and delivers no more messages', async () => {
   const stage = new TransportHarness();

@@ -14,7 +14,7 @@ let client: OdradekClient;
 beforeAll(async () => {
   cluster = await startCluster({ brokers: 3 });
   client = await cluster.connect();
-}, 60_000);
+});
 
 afterAll(() => cluster.close());
 

@@ -106,21 +106,21 @@ beforeAll(async () => {
     simulation.addProcess(name, boot).start();
   }
   await watch.during(() => watch.isShared(memberCount));
-}, 60_000);
+});
 
 test('other members get the partitions of a closed member within a second, and keep reading their own', async () => {
   watch.simulation.mustFindProcess('member1').run(() => void watch.consumers.get('member1')?.close());
   const { movedMs, stayedMs } = await watch.during(() => watch.isShared(memberCount - 1));
   expect(movedMs).toBeLessThan(moveMsMax);
   expect(stayedMs).toBeLessThan(moveMsMax / 2);
-}, 60_000);
+});
 
 test('other members get the partitions of a crashed member a second after its session, and keep reading their own', async () => {
   watch.simulation.mustFindProcess('member2').crash();
   const { movedMs, stayedMs } = await watch.during(() => watch.isShared(memberCount - 2));
   expect(movedMs).toBeLessThan(sessionMs + moveMsMax);
   expect(stayedMs).toBeLessThan(moveMsMax / 2);
-}, 60_000);
+});
 
 test('a new member soon gets its share, also when a revocation meets a heartbeat response', async () => {
   const { simulation } = watch;
@@ -152,7 +152,7 @@ test('a new member soon gets its share, also when a revocation meets a heartbeat
   shares.set('idler3', 0);
   join('idler3');
   expect(await untilEachHas(partitionCount / 3)).toBeLessThan(moveMsMax / 2);
-}, 60_000);
+});
 
 test('members keep their partitions while no coordinator is reachable for two fifths of a session', async () => {
   const { network } = watch.simulation;
@@ -168,4 +168,4 @@ test('members keep their partitions while no coordinator is reachable for two fi
     await watch.pass(sessionMs + turn * 130);
   }
   expect(watch.lost).toEqual([]);
-}, 60_000);
+});

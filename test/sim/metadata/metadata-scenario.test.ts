@@ -9,20 +9,16 @@ import { metadataScenario } from './metadata-scenario.ts';
  */
 const regressionSeeds = [24, 33];
 
-test(
-  'topics, brokers and clients keep every invariant under many faults, and recover',
-  { timeout: 60_000 },
-  async () => {
-    const reached = new CoverageCounters();
-    for (const seed of [...regressionSeeds, 1, 2]) {
-      const report = await runSeed(metadataScenario, seed);
-      expect(report.problem, `make sim SCENARIO=metadata SEED=${seed}`).toBeUndefined();
-      reached.addAll(report.counters);
-    }
-    for (const counter of ['metadata: broker active', 'metadata: request done', 'metadata: topic deleted'])
-      expect(reached.get(counter), counter).toBeGreaterThan(0);
-  },
-);
+test('topics, brokers and clients keep every invariant under many faults, and recover', async () => {
+  const reached = new CoverageCounters();
+  for (const seed of [...regressionSeeds, 1, 2]) {
+    const report = await runSeed(metadataScenario, seed);
+    expect(report.problem, `make sim SCENARIO=metadata SEED=${seed}`).toBeUndefined();
+    reached.addAll(report.counters);
+  }
+  for (const counter of ['metadata: broker active', 'metadata: request done', 'metadata: topic deleted'])
+    expect(reached.get(counter), counter).toBeGreaterThan(0);
+});
 
 test('the same metadata seed gives the same history', async () => {
   const [first, second] = [await runSeed(metadataScenario, 3), await runSeed(metadataScenario, 3)];

@@ -10,7 +10,7 @@ import { raftScenario } from './raft-scenario.ts';
  */
 const regressionSeeds = [19, 108];
 
-test('voters keep every invariant under many faults, and recover', { timeout: 60_000 }, async () => {
+test('voters keep every invariant under many faults, and recover', async () => {
   const reached = new CoverageCounters();
   for (const seed of [...regressionSeeds, 1, 4]) {
     const report = await runSeed(raftScenario, seed);

@@ -95,7 +95,7 @@ test('a consumer returns Buffers, with simulated and real connections, and with 
   }
 });
 
-test('an open cluster keeps the process running during calls, and not after them', { timeout: 60_000 }, () => {
+test('an open cluster keeps the process running during calls, and not after them', () => {
   const program = `
     import { startCluster } from '${new URL('../../../src/testing/index.ts', import.meta.url).href}';
     const cluster = await startCluster({ keepAliveMs: 1_000 });
