@@ -205,13 +205,9 @@ export function serverStreamMethod<Request>(
       if (!isRefused) stream.close(statusOfProblem(problem));
       isRefused = true;
     };
-    return {
+    const handlers: StreamHandlers = {
       onMessage(ownedMessage) {
         stream.release(ownedMessage.length);
-        if (ownedMessage.length > streamRequestBytesMax)
-          return refuse(
-            tooLarge({ method: context.method, bytes: ownedMessage.length, bytesMax: streamRequestBytesMax }),
-          );
         const request = codec.decode(ownedMessage, requestFieldsMax);
         if (!request.ok) refuse(undecodable(context.method, request.problem));
         else if (call !== undefined) refuse(malformed(context.method, 'the call contains more than one message'));
@@ -229,5 +225,6 @@ export function serverStreamMethod<Request>(
         sender?.onEnd();
       },
     };
+    return withRequestLimits(handlers, admitted, { clock: host.clock, requestBytesMax: streamRequestBytesMax });
   };
 }

@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { ClientShares } from '../../base/client-shares.ts';
 import { DurationHistogram, type MetricsPage } from '../../base/metrics.ts';
-import { ok, type Result } from '../../base/result.ts';
+import type { Result } from '../../base/result.ts';
 import type { StatusName } from '../../base/status.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { EventLog } from '../../ports/event-log.ts';
@@ -32,10 +32,10 @@ import {
 export interface CallHooks {
   authorize(context: RequestContext): Result<void, ApiProblem>;
   /**
-   * Decides whether the node accepts a call. The node calls `admit` when the first message has arrived. `requestBytes`
-   * is the size of this message.
+   * Runs when the client has sent its last message. A client can open a call, and delay the request until its
+   * permission has been deleted.
    */
-  admit(context: RequestContext, requestBytes: number): Result<void, ApiProblem>;
+  authorizeAgain(context: RequestContext): Result<void, ApiProblem>;
   /** Runs when a call ends, if `authorize` has accepted the call. */
   onEnd?(context: RequestContext): void;
 }
@@ -48,7 +48,7 @@ export function accessHooks(findImage: () => Result<MetadataImage, ApiProblem>, 
         ? quotas.beginCall(context, quotasIn(findImage()))
         : allowed;
     },
-    admit: () => ok(undefined),
+    authorizeAgain: (context) => checkMethod(context, context.method, findImage),
     onEnd: (context) => quotas?.disconnect(context),
   };
 }
@@ -238,8 +238,6 @@ function acceptorOf(method: Method, host: ServiceHost, openCalls: OpenCalls): St
 
     const arrivedMs = clock.monotonicMs();
     const cancellation = new Cancellation();
-    /** Holds the context of the call until its first message arrives. After that, the variable is undefined. */
-    let unadmitted: RequestContext | undefined;
     let authorized: RequestContext | undefined;
     const start = (): StreamHandlers => {
       const context = requestContextOf({
@@ -252,7 +250,6 @@ function acceptorOf(method: Method, host: ServiceHost, openCalls: OpenCalls): St
       if (!context.ok) return refuse(stream, context.problem);
       const allowed = hooks.authorize(context.value);
       if (!allowed.ok) return refuse(stream, allowed.problem);
-      unadmitted = context.value;
       authorized = context.value;
       return method({ context: context.value, incoming, stream }, host);
     };
@@ -267,17 +264,16 @@ function acceptorOf(method: Method, host: ServiceHost, openCalls: OpenCalls): St
       throw fault;
     }
     return {
-      onMessage(ownedMessage) {
-        const admitted = unadmitted && hooks.admit(unadmitted, ownedMessage.length);
-        unadmitted = undefined;
-        if (admitted?.ok === false) {
-          const started = handlers;
-          handlers = { ...refuse(stream, admitted.problem), onClose: (status) => started.onClose(status) };
-        }
-        handlers.onMessage(ownedMessage);
-      },
+      onMessage: (ownedMessage) => handlers.onMessage(ownedMessage),
       onCredit: () => handlers.onCredit(),
-      onEnd: () => handlers.onEnd(),
+      onEnd() {
+        const allowed = authorized && hooks.authorizeAgain(authorized);
+        if (allowed?.ok === false) {
+          const started = handlers;
+          handlers = { ...refuse(stream, allowed.problem), onClose: (status) => started.onClose(status) };
+        }
+        handlers.onEnd();
+      },
       onClose(status) {
         openCalls.leave(incoming);
         if (authorized !== undefined) hooks.onEnd?.(authorized);

@@ -178,20 +178,7 @@ test('the authorize hook rejects a call before the request is read', async () =>
   expect(status.message).toBe('access denied');
 });
 
-test('the quota hook gets the size of the request', async () => {
-  const sizes: number[] = [];
-  const hooks = {
-    ...openHooks,
-    admit: (_context: RequestContext, requestBytes: number) => {
-      sizes.push(requestBytes);
-      return ok(undefined);
-    },
-  };
-  await new TestServer([echo()], testHost({ hooks })).callUnary(path, hello);
-  expect(sizes).toEqual([hello.length]);
-});
-
-test('the quota hook rejects a stream at its first message, and the method learns of the end', async () => {
+test('a call is authorized again when its request is complete, and the method learns of the rejection', async () => {
   const events: string[] = [];
   const streaming: Service = {
     name: 'odradek.test.v1.StreamService',
@@ -204,12 +191,11 @@ test('the quota hook rejects a stream at its first message, and the method learn
       }),
     },
   };
-  const full = refused({ error: 'limit-reached', message: 'the quota is used up; retry later' } as const);
-  const server = new TestServer([streaming], testHost({ hooks: { ...openHooks, admit: () => full } }));
-  const call = server.call('odradek.test.v1.StreamService/Talk').message(hello).message(hello).end();
-  expect((await call.closed()).message).toBe('the quota is used up; retry later');
-  expect(events).toEqual(['resource-exhausted']);
-  expect(call.releasedBytes).toBe(2 * hello.length);
+  const denied = refused({ error: 'cluster-authorization-failed', message: 'access denied' } as const);
+  const server = new TestServer([streaming], testHost({ hooks: { ...openHooks, authorizeAgain: () => denied } }));
+  const call = server.call('odradek.test.v1.StreamService/Talk').message(hello).end();
+  expect((await call.closed()).message).toBe('access denied');
+  expect(events).toEqual(['message', 'permission-denied']);
 });
 
 test('a method that throws at the start of a call releases the place of that call', () => {
