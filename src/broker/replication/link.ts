@@ -139,7 +139,8 @@ export class ReplicaLink {
     );
     const connection = new PeerConnection(channel, stream, openedMs);
     this.#connection = connection;
-    this.sendUntracked(codec.encodeHello(hello));
+    // If the endpoint is invalid, the stream has no credit, and `onClose` follows.
+    if (this.hasRoom) this.sendUntracked(codec.encodeHello(hello));
     return connection;
   }
 

@@ -245,9 +245,14 @@ function attachFromWire(conversation: ReplicationSession, attach: Properties<'Re
   };
 }
 
+/** The producer snapshot of a log stores the number of batches in one byte. */
+const storedBatchesMax = 255;
+
 function producerFromWire(producer: Properties<'ReplicaProducer'>): ProducerState {
   const batches = (producer.batches ?? []).map(recentBatchFromWire);
   if (batches.length === 0) failField('batches', 'empty', 'must contain at least one batch');
+  if (batches.length > storedBatchesMax)
+    failField('batches', String(batches.length), `must contain at most ${storedBatchesMax} batches`);
   return {
     producerId: valueOrFail('producer_id', parseProducerId(producer.producerId ?? 0)),
     producerEpoch: smallOf('producer_epoch', producer.producerEpoch, producerEpochMax),

@@ -11,11 +11,16 @@ import { replicaFrameCodec } from '../../../src/wire/internal/replication.ts';
 import { ManualClock } from '../../api/memory-call.ts';
 import { cluster } from './transport-harness.ts';
 
-const windowBytes = 10_000;
 const stepMs = 100;
 
+interface LinkLoad {
+  readonly sendBytes: number;
+  readonly takenBytes: number;
+  readonly windowBytes?: number;
+}
+
 /** Returns the number of lost links during ten seconds without an acknowledgement. */
-function lossesWhile({ sendBytes, takenBytes }: { sendBytes: number; takenBytes: number }): number {
+function lossesWhile({ sendBytes, takenBytes, windowBytes = 10_000 }: LinkLoad): number {
   const clock = new ManualClock();
   let [sent, taken, losses] = [0, 0, 0];
   const channel: Channel = {
@@ -62,4 +67,8 @@ test('a connection on which nothing arrives is closed, even if small messages ar
 
 test('a connection that is slow and full stays open', () => {
   expect(lossesWhile({ sendBytes: 5_000, takenBytes: 500 })).toBe(0);
+});
+
+test('a stream that opens without credit, as for an invalid endpoint, does not cause a failed assertion', () => {
+  expect(() => lossesWhile({ sendBytes: 1, takenBytes: 0, windowBytes: 0 })).not.toThrow();
 });

@@ -205,6 +205,7 @@ test('numbers that are invalid positions are rejected with the name of their fie
     ['last_epoch', { attach: { directoryId: new Uint8Array(16), lastEpoch: -1 } }],
     ['next', { push: { from: 2, next: 1 } }],
     ['batches', { reset: { producers: [{ producerId: 1 }] } }],
+    ['batches', { reset: { producers: [{ batches: Array.from({ length: 256 }, () => ({})) }] } }],
     ['producer_epoch', { reset: { producers: [{ producerEpoch: 40_000, batches: [{}] }] } }],
     ['base_sequence', { reset: { producers: [{ batches: [{ baseSequence: -1 }] }] } }],
     ['body', {}],
