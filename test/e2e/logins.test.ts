@@ -99,6 +99,11 @@ test('clients of all APIs log in with tokens, and continue when their tokens exp
   expect(node.events.map(({ msg }) => msg)).toContain('a client logged in with its token');
 });
 
+test('`broker remove` reminds the operator to revoke the certificate of the node', async () => {
+  await admin(['broker', 'remove', '9', '--if-exists']);
+  expect(outputs.at(-1)).toContain('add the line node/9 to the file security/revoked');
+});
+
 test('a command without credentials or without the CA explains which option is missing', async () => {
   const plain = await bench.run(['-b', node.api, 'topic', 'list']);
   expect(plain.stderr).toMatch(/accepts only clients with TLS.*\n.*--user NAME and --ca FILE/);

@@ -1,6 +1,7 @@
 /**
  * `odradek broker list`, `describe`, `drain`, `undrain` and `remove`.
  */
+import type { NodeId } from '../../base/ids.ts';
 import type { BrokerImage } from '../../metadata/image.ts';
 import { callCluster, listAll, type CommandContext } from '../cluster-client.ts';
 import { readBrokerId } from '../input.ts';
@@ -146,4 +147,13 @@ export async function removeBroker(
     plain: { brokerId, removed: !validateOnly, metadataRevision: revision },
     text: () => `broker ${id} ${validateOnly ? 'can be' : 'was'} removed\n`,
   });
+  if (!validateOnly) remindToRevoke(context, brokerId);
+}
+
+/** The cluster trusts the certificate of a node even after the node was removed. */
+export function remindToRevoke({ options, terminal }: CommandContext, nodeId: NodeId): void {
+  if (options.tls === undefined) return;
+  terminal.err(
+    `the certificate of node ${nodeId} is still valid; if the node will not return, add the line node/${nodeId} to the file security/revoked on every host\n`,
+  );
 }

@@ -8,6 +8,7 @@ import { CliError, usageError } from '../errors.ts';
 import { confirmChange, readId } from '../input.ts';
 import { orDash, printDetails, repeatOutput, tableOf, type ListColumn, type WatchOptions } from '../output.ts';
 import { bold } from '../terminal.ts';
+import { remindToRevoke } from './brokers.ts';
 import { fetchSilentNodes, silentNodesText } from './cluster.ts';
 
 export async function printQuorumStatus(context: CommandContext, options?: WatchOptions): Promise<void> {
@@ -126,6 +127,7 @@ export async function removeVoter(context: CommandContext, id: string, options: 
   });
   const change = 'was removed from the quorum';
   await printVoterChange(context, { voterId, index, validateOnly: dryRun, change });
+  if (!dryRun) remindToRevoke(context, voterId);
 }
 
 interface VoterChange {
