@@ -67,14 +67,14 @@ function findTopic(
 }
 
 /**
- * Returns the topic if the client may describe it. A client without this permission gets the same error whether or not
+ * Returns the topic if the client may read it. A client without this permission gets the same error whether or not
  * the topic exists.
  */
-function findTopicToCommit(call: KafkaCall, image: MetadataImage, topic: TopicSelector): Result<TopicId, number> {
+function findReadableTopic(call: KafkaCall, image: MetadataImage, topic: TopicSelector): Result<TopicId, number> {
   const found = findTopic(call, image, topic);
   if (!found.ok && call.version >= topicIdsFrom) return found;
   const name = found.ok ? topicName(image, found.value) : nameFromKafka(topic.name);
-  const allowed = checkAccess(call.context, image, { operation: 'describe', resource: 'topic', name });
+  const allowed = checkAccess(call.context, image, { operation: 'read', resource: 'topic', name });
   return allowed.ok ? found : refused(kafkaErrorCode(allowed.problem.error));
 }
 
@@ -128,7 +128,7 @@ async function commitEach(
   const broker = findBroker(call);
   const toCommit = new Map<PartitionToCommit, Result<OffsetToCommit, number>>();
   for (const { partitions, ...topic } of request.topics) {
-    const topicId = broker.ok ? findTopicToCommit(call, broker.value.image, topic) : refused(broker.problem.code);
+    const topicId = broker.ok ? findReadableTopic(call, broker.value.image, topic) : refused(broker.problem.code);
     for (const partition of partitions)
       if (!broker.ok) toCommit.set(partition, refused(broker.problem.code));
       else toCommit.set(partition, topicId.ok ? readOffset(broker.value.image, topicId.value, partition) : topicId);
@@ -295,10 +295,10 @@ async function deleteOffsets(
 ): Promise<ResponseOf<typeof offsetDeleteApi>> {
   const broker = findBroker(call);
   if (!broker.ok) return { errorCode: broker.problem.code, topics: [] };
-  const image = visibleTo(call.context.identity, broker.value.image);
+  const { image } = broker.value;
   const topics = [];
   for (const { name, partitions } of mergeTopics(request.topics, 'partitions')) {
-    const topicId = findTopic(call, image, { name });
+    const topicId = findReadableTopic(call, image, { name });
     const exists = (partition: number): boolean =>
       topicId.ok && partitionExists(image, { topicId: topicId.value, partition });
     const selected = partitions.flatMap(({ partitionIndex }) =>
@@ -310,10 +310,11 @@ async function deleteOffsets(
     if (!deleted.ok && deleted.problem.refusal?.type !== 'topic-subscribed')
       return { errorCode: deleted.problem.code, topics: [] };
     const errorCode = deleted.ok ? kafkaErrors.none : deleted.problem.code;
+    const missingCode = topicId.ok ? errorCodes['unknown-topic'].code : topicId.problem;
     topics.push({
       name,
       partitions: partitions.map(({ partitionIndex }) => {
-        return { partitionIndex, errorCode: exists(partitionIndex) ? errorCode : errorCodes['unknown-topic'].code };
+        return { partitionIndex, errorCode: exists(partitionIndex) ? errorCode : missingCode };
       }),
     });
   }

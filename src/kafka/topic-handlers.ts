@@ -6,7 +6,7 @@ import { deleteRecords } from '../api/log/service.ts';
 import { missingTopic } from '../api/metadata/client.ts';
 import type { FieldPaths } from '../api/metadata/problems.ts';
 import { waitUntilServed } from '../api/metadata/topic-ready.ts';
-import { checkAccess, clusterAccess, visibleTo } from '../api/server/access.ts';
+import { canDescribeConfigs, checkAccess, clusterAccess, visibleTo } from '../api/server/access.ts';
 import type { ApiProblem } from '../api/server/problems.ts';
 import type { RequestContext } from '../api/server/request-context.ts';
 import { parseBrokerId } from '../base/ids.ts';
@@ -141,7 +141,10 @@ async function createTopic(
     errorMessage: null,
     numPartitions: answer.partitionCount,
     replicationFactor: answer.replicationFactor,
-    configs: image.ok ? configRows(image.value, { scope: 'topic', topicId: answer.topicId }) : [],
+    configs:
+      image.ok && canDescribeConfigs(context.identity, image.value, name)
+        ? configRows(image.value, { scope: 'topic', topicId: answer.topicId })
+        : [],
   });
 }
 

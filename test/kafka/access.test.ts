@@ -81,13 +81,13 @@ const neededAcls: Readonly<Record<string, string>> = {
   LeaveGroup: 'read group',
   ListOffsets: 'describe topic',
   Metadata: 'describe topic',
-  OffsetCommit: 'read group, describe topic',
-  OffsetDelete: 'delete group',
+  OffsetCommit: 'read group, read topic',
+  OffsetDelete: 'delete group, read topic',
   OffsetFetch: 'describe group',
   OffsetForLeaderEpoch: 'describe topic',
   Produce: 'write topic',
   SyncGroup: 'read group',
-  TxnOffsetCommit: 'write transactional-id, read group, describe topic',
+  TxnOffsetCommit: 'write transactional-id, read group, read topic',
   UpdateFeatures: 'alter cluster',
 };
 const withoutLogin = ['ApiVersions', 'SaslAuthenticate', 'SaslHandshake'];
@@ -284,14 +284,14 @@ test('a client that can only read a topic cannot write to it', async () => {
   await changeAcls('read topic', 'removed');
 });
 
-test('a client that can only read a group cannot commit offsets for a topic', async () => {
+test('a client that can read a group and describe a topic cannot commit offsets for the topic', async () => {
   const commit = apis.find(({ name }) => name === 'OffsetCommit');
   if (commit === undefined) throw new Error('the API OffsetCommit has no table');
-  await changeAcls('read group', 'added');
+  await changeAcls('read group, describe topic', 'added');
   // Later versions contain the id of the topic instead of its name.
   const response = await send(connectAs(alice), commit, 9, requestFor(commit, commit.request));
   expect(errorCodesIn(response)).toEqual([29]);
-  await changeAcls('read group', 'removed');
+  await changeAcls('read group, describe topic', 'removed');
 });
 
 test('a client without ACLs learns neither the names of groups nor which topics exist', async () => {
@@ -623,7 +623,7 @@ describe('the transaction of another user', () => {
 
   test('TxnOffsetCommit cannot change the offsets in the transaction of another user', async () => {
     const id = await initProducer('invoices');
-    await allow('read group, describe topic, write transactional-id own');
+    await allow('read group, read topic, write transactional-id own');
     expect(await commitAs(alice, 'own', id)).toBe(48);
     expect(await commitAs(admin, 'invoices', id)).toBe(0);
     expect(await commitAs(alice, 'own', id)).toBe(48);
@@ -633,17 +633,42 @@ describe('the transaction of another user', () => {
   test('TxnOffsetCommit rejects an empty transactional id', async () => {
     const id = await initProducer('taxes');
     expect(await commitAs(admin, 'taxes', id)).toBe(0);
-    await allow('read group, describe topic, write transactional-id, deny write transactional-id taxes');
+    await allow('read group, read topic, write transactional-id, deny write transactional-id taxes');
     expect(await commitAs(alice, '', id)).toBe(48);
   });
 
   test('CommitOffsets rejects a producer id from a client', async () => {
     const producerId = await initProducer('receipts');
     expect(await commitAs(admin, 'receipts', producerId)).toBe(0);
-    await allow('read group, describe topic');
+    await allow('read group, read topic');
     const request = { group: 'billing', offsets: [{ topic: 'orders', offset: 7 }], producerId };
     expect((await callAs(alice, 'GroupService/CommitOffsets', request)).status).toBe('invalid-argument');
   });
+});
+
+test('GetTopic and CreateTopics return configs only with the permission to describe them', async () => {
+  const create = async (name: string) => {
+    const topics = [
+      { name, numPartitions: 1, replicationFactor: 1, configs: [{ name: 'retention.ms', value: '7777' }] },
+    ];
+    return JSON.stringify(await ask(alice, 'CreateTopics', 7, { topics, validateOnly: false }));
+  };
+  const get = async () => (await callAs(alice, 'TopicService/GetTopic', { name: 'short' })).text;
+  await allow('create topic, describe topic');
+  expect(await create('short')).not.toContain('7777');
+  expect(await get()).not.toContain('7777');
+  await allow('describe-configs topic');
+  expect(await create('short-too')).toContain('7777');
+  expect(await get()).toContain('7777');
+});
+
+test('a change of an internal topic also needs the permission for the cluster', async () => {
+  await callAs(admin, 'GroupService/FindCoordinator', { groups: ['billing'] });
+  const request = { name: '__groups', setConfigs: { 'retention.ms': '1000' }, validateOnly: true };
+  await allow('all topic');
+  expect((await callAs(alice, 'TopicService/UpdateTopic', request)).status).toBe('permission-denied');
+  await allow('alter-configs cluster');
+  expect((await callAs(alice, 'TopicService/UpdateTopic', request)).status).toBe('ok');
 });
 
 test('a client cannot use or close the fetch session of another user', async () => {
@@ -680,6 +705,8 @@ describe('a topic that the client cannot describe', () => {
     const reset = () => callAs(alice, 'GroupService/ResetOffsets', { group: 'copy', likeGroup: 'source' });
     expect((await reset()).status).toBe('permission-denied');
     await allow('describe group source');
+    expect((await reset()).status).toBe('permission-denied');
+    await allow('read topic orders');
     expect((await reset()).status).toBe('ok');
     const { text } = await callAs(admin, 'GroupService/FetchOffsets', { group: 'copy' });
     expect(text).toContain('orders');
@@ -708,6 +735,23 @@ describe('a topic that the client cannot describe', () => {
       const heartbeat = await callAs(alice, 'GroupService/GroupHeartbeat', beat);
       expect([deleted.status, heartbeat.status]).toEqual(['permission-denied', 'permission-denied']);
     }
+  });
+
+  test('WatchMetadata does not report changes of the topic', async () => {
+    await allow('describe topic orders');
+    caller = alice;
+    const watch = cluster.open(1, 'odradek.v1.MetadataService/WatchMetadata');
+    watch.stream.send([new Uint8Array()]);
+    watch.stream.end();
+    await cluster.run(500);
+    const before = watch.messages.length;
+    for (const name of [hidden, 'orders']) await callAs(admin, 'TopicService/UpdateTopic', { name, partitionCount: 9 });
+    await cluster.run(500);
+    const changes = watch.messages.slice(before).map((reply) => Buffer.from(reply).toString('hex'));
+    expect(changes.length).toBeGreaterThan(0);
+    expect(changes.join()).not.toContain(hiddenId);
+    expect(changes.join()).not.toContain(Buffer.from(hiddenId).toString('hex'));
+    watch.stream.reset();
   });
 
   test('DescribeProducers returns the same error as for a missing topic', async () => {

@@ -31,8 +31,8 @@ const plans: readonly Plan[] = [
     id: 'A03',
     bug: 'a watcher misses changes that happen while it receives the initial state',
     file: watch,
-    find: 'for (const topicId of topics) this.#topics.add(topicId);',
-    replace: 'if (this.#whole === undefined) for (const topicId of topics) this.#topics.add(topicId);',
+    find: 'for (const topicId of topics) if',
+    replace: 'if (this.#whole === undefined) for (const topicId of topics) if',
     breaks: /changes during the initial metadata/,
   },
   {

@@ -88,10 +88,14 @@ describe.each(methods.map((method) => [method.path.replace('odradek.v1.', ''), m
         await changeAcl(ofGroup, 'added');
         expect(await resultAs(alice, method)).toBe('permission-denied');
         await changeAcl('describe topic', 'added');
+        const changesOffsets = name.endsWith('Offsets');
+        expect(await resultAs(alice, method)).toBe(changesOffsets ? 'permission-denied' : 'ok');
+        await changeAcl('read topic', 'added');
         expect(await resultAs(alice, method)).toBe('ok');
         await changeAcl(ofGroup, 'removed');
         expect(await resultAs(alice, method)).toBe('permission-denied');
         await changeAcl('describe topic', 'removed');
+        await changeAcl('read topic', 'removed');
         return;
       }
       const needed = neededAcls[name];
@@ -155,6 +159,22 @@ test('a stream of metadata records ends after the ACL of its client is deleted',
   await cluster.run(1_000, () => records.status !== undefined);
   expect(records.status?.name).toBe('permission-denied');
 });
+
+test.each(['QuorumService/Snapshot', 'SecurityService/ListAcls'])(
+  'a client cannot open a call of %s, and complete it after its ACL is deleted',
+  async (method) => {
+    await changeAcl('describe cluster', 'added');
+    caller = alice;
+    const held = cluster.open(1, `odradek.v1.${method}`);
+    held.stream.send([new Uint8Array()]);
+    await cluster.run(100);
+    await changeAcl('describe cluster', 'removed');
+    expect(held.status).toBeUndefined();
+    held.stream.end();
+    await cluster.run(1_000, () => held.status !== undefined);
+    expect(held.status?.name).toBe('permission-denied');
+  },
+);
 
 test('a client that can describe a group sees only the topics that it can describe', async () => {
   caller = admin;

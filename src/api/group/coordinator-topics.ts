@@ -8,6 +8,7 @@ import { coordinatorBatchBytesMax } from '../../broker/coordinator/log.ts';
 import { configValue } from '../../metadata/configs.ts';
 import type { CreateTopic } from '../../metadata/commands.ts';
 import { findTopicByName, groupsTopic, transactionsTopic, type MetadataImage } from '../../metadata/image.ts';
+import { visibleTo } from '../server/access.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import type { MetadataClient } from '../metadata/client.ts';
 import type { RequestContext } from '../server/request-context.ts';
@@ -43,7 +44,7 @@ async function ensureTopic(
   const found = metadata.find();
   if (!found.ok) return found;
   const { image } = found.value;
-  if (findTopicByName(image, name) !== undefined) return ok(image);
+  if (findTopicByName(image, name) !== undefined) return ok(visibleTo(context.identity, image));
   const made = await metadata.change(context, 'topic-created', {
     command: commandFor(name, image),
     requestId: undefined,

@@ -62,20 +62,21 @@ export function checkSubscription(
 }
 
 /**
- * Checks that the client can describe the topics. If the request selects a topic by id, the error does not reveal the
+ * Checks the permission of the client for the topics. As in Kafka, a change of offsets needs `read`. If the request selects a topic by id, the error does not reveal the
  * topic name.
  */
 export function checkTopics(
   context: RequestContext,
   image: MetadataImage,
   topics: readonly TopicSelector[],
+  operation: 'describe' | 'read' = 'read',
 ): Result<void, ApiProblem> {
   for (const { topicId, topic: name } of topics) {
     if (topicId !== undefined && image.topics.has(topicId)) {
-      const problem = findTopicProblem(context, image, { operation: 'describe', topicId });
+      const problem = findTopicProblem(context, image, { operation, topicId });
       if (problem !== undefined) return refused(problem);
     } else {
-      const allowed = checkAccess(context, image, { operation: 'describe', resource: 'topic', name });
+      const allowed = checkAccess(context, image, { operation, resource: 'topic', name });
       if (!allowed.ok) return allowed;
     }
   }

@@ -159,7 +159,7 @@ async function heartbeat(
   // name would reveal which topics exist.
   const ownedByName = request.owned.filter(({ topicId }) => topicId === undefined);
   const subscribed = checkSubscription(context, image, request.member?.topics ?? []);
-  const allowed = subscribed.ok ? checkTopics(context, image, ownedByName) : subscribed;
+  const allowed = subscribed.ok ? checkTopics(context, image, ownedByName, 'describe') : subscribed;
   const reply = allowed.ok ? await callCoordinator(options, context, heartbeatMethod, request) : allowed;
   if (!reply.ok) return reply;
   // The assignment is filtered, because a client can send the id of another member.
@@ -374,12 +374,14 @@ async function resetOffsets(
   if (!image.ok) return image;
   const resetContext = {
     ...leaderReads(options, context),
-    image: visibleTo(context.identity, image.value),
+    image: image.value,
     wallMs: options.clock.wallMs(),
     offsetsOf: (group: GroupId) => fetchOffsets(options, context, { group, topics: [] }),
   };
   const planned = await planReset(resetContext, request);
   if (!planned.ok) return planned;
+  const allowed = checkTopics(context, image.value, planned.value);
+  if (!allowed.ok) return allowed;
   const { group, force, validateOnly } = request;
   if (validateOnly) {
     const described = await callCoordinator(options, context, getGroupMethod, group);

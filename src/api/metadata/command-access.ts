@@ -5,7 +5,7 @@ import { assertUnreachable } from '../../base/assert.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import type { Access, AclOperation } from '../../metadata/access.ts';
 import { findTopic, type MetadataCommand, type TopicRef } from '../../metadata/commands.ts';
-import type { MetadataImage } from '../../metadata/image.ts';
+import { isInternalTopic, type MetadataImage } from '../../metadata/image.ts';
 import { checkAccess, clusterAccess, configAccess, isAllowed } from '../server/access.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import type { RequestContext } from '../server/request-context.ts';
@@ -39,7 +39,11 @@ function accessesOf(image: MetadataImage, command: MetadataCommand): readonly Ac
       const operations: AclOperation[] = configs.length > 0 ? ['alter-configs'] : [];
       const changesPartitions = partitionCount !== undefined || replicationFactor !== undefined;
       if (changesPartitions || operations.length === 0) operations.push('alter');
-      return operations.map((operation) => topicAccess(image, topic, operation));
+      const accesses = operations.map((operation) => topicAccess(image, topic, operation));
+      // The retention of an internal topic can delete the groups or the transactions of all users.
+      return accesses.some(({ name }) => isInternalTopic(name))
+        ? [...accesses, ...operations.map(clusterAccess)]
+        : accesses;
     }
     case 'delete-topic':
       return [topicAccess(image, command.topic, 'delete')];

@@ -19,6 +19,7 @@ import {
   updateTopicRequestCodec,
   type TopicSummary,
 } from '../../wire/api/topics.ts';
+import { canDescribeConfigs } from '../server/access.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import { pageOfNames } from '../server/list-page.ts';
 import { missingTopic, type MetadataClient } from './client.ts';
@@ -83,7 +84,7 @@ export function topicService(metadata: MetadataClient, waitUntilServed: WaitUnti
           const topic = findNamed(context, image.value, ref);
           if (!topic.ok) return topic;
           const { name, topicId, partitions, changedRevision } = topic.value;
-          const configs = image.value.configs.get(configKey({ scope: 'topic', topicId })) ?? new Map<string, string>();
+          const configs = visibleConfigs(context, image.value, topic.value);
           return ok({ topic: { name, topicId, partitions, configs, changedRevision }, revision: image.value.revision });
         },
       ),
@@ -130,6 +131,15 @@ function findNamed(context: RequestContext, image: MetadataImage, ref: TopicRef)
   if (ref.by === 'id' || current === undefined || ref.topicId === undefined)
     return refused(missingTopic(context, image, ref));
   return refused(otherTopic({ name: ref.name, named: ref.topicId, current }));
+}
+
+function visibleConfigs(
+  { identity }: RequestContext,
+  image: MetadataImage,
+  { name, topicId }: TopicImage,
+): ReadonlyMap<string, string> {
+  const configs = image.configs.get(configKey({ scope: 'topic', topicId }));
+  return configs !== undefined && canDescribeConfigs(identity, image, name) ? configs : new Map();
 }
 
 function summaryOf(topic: TopicImage): TopicSummary {

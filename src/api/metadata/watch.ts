@@ -128,8 +128,8 @@ class MetadataWatch implements ResponseSender {
     if (changed === undefined) return this.#restart();
     const { brokers, topics } = changed;
     for (const brokerId of brokers) this.#brokers.add(brokerId);
-    for (const topicId of topics) this.#topics.add(topicId);
-    if (brokers.size + topics.size > 0) this.#isUpToDate = false;
+    for (const topicId of topics) if (!this.#isHidden(topicId)) this.#topics.add(topicId);
+    if (this.#brokers.size + this.#topics.size > 0) this.#isUpToDate = false;
     if (this.#brokers.size + this.#topics.size > changedIdsMax) this.#restart();
   }
 
@@ -143,6 +143,13 @@ class MetadataWatch implements ResponseSender {
       const message = { ...nothing, ...change, revision: image.revision, isComplete };
       this.call.reply(watchMetadataResponseCodec.encode(message));
     }
+  }
+
+  /** The client gets the id of each deleted topic, because the node no longer knows the name to check the ACLs. */
+  #isHidden(topicId: TopicId): boolean {
+    const image = this.#quorum?.image;
+    if (image?.topics.has(topicId) !== true) return false;
+    return !visibleTo(this.call.context.identity, image).topics.has(topicId);
   }
 
   #restart(): void {

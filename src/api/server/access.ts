@@ -209,6 +209,10 @@ export function canDescribeTopic(identity: Identity | undefined, image: Metadata
   return isAllowed(identity, image, { operation: 'describe', resource: 'topic', name });
 }
 
+export function canDescribeConfigs(identity: Identity | undefined, image: MetadataImage, topic: string): boolean {
+  return isAllowed(identity, image, { operation: 'describe-configs', resource: 'topic', name: topic });
+}
+
 export function checkAccess(requester: Requester, image: MetadataImage, access: Access): Result<void, ApiProblem> {
   const { identity, audit } = requester;
   if (identity === undefined || isAllowed(identity, image, access)) return ok(undefined);
