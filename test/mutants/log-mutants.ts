@@ -7,7 +7,14 @@ const flippedBit = /no flipped bit of a log that was/;
 
 interface Plan extends Pick<Mutant, 'id' | 'bug' | 'file' | 'find' | 'replace' | 'breaks'> {
   /** Test file below `test/storage`, without `.test.ts`. */
-  readonly by: 'log/io-cost' | 'log/repair' | 'log/log' | 'log/damage' | 'log/power-failures' | 'log/verify';
+  readonly by:
+    | 'log/io-cost'
+    | 'log/repair'
+    | 'log/log'
+    | 'log/damage'
+    | 'log/power-failures'
+    | 'log/verify'
+    | 'log/regressions';
 }
 
 const plans: readonly Plan[] = [
@@ -228,6 +235,24 @@ const plans: readonly Plan[] = [
     find: 'if (isFar || this.#headerChecksums.dueInMs === 0)',
     replace: 'if (isFar || this.#headerChecksums.dueInMs >= 0)',
     breaks: /a flushed append is one write and one sync/,
+  },
+  {
+    id: 'LG39',
+    by: 'log/regressions',
+    bug: 'each call of roll waits in its own barrier',
+    file: 'src/storage/log/log.ts',
+    find: 'if (this.#pendingRoll !== undefined) return',
+    replace: 'if (this.#pendingRoll === null) return',
+    breaks: /share one pending roll/,
+  },
+  {
+    id: 'LG40',
+    by: 'log/regressions',
+    bug: 'timestamps can start a new segment for each small batch',
+    file: 'src/storage/log/settings.ts',
+    find: 'segment.sizeBytes < smallSegmentBytes',
+    replace: 'segment.sizeBytes < 0',
+    breaks: /more than 256 small segments/,
   },
 ];
 

@@ -68,6 +68,7 @@ export class PartitionLog {
   readonly #reader: LogReader;
   readonly #removal: LogRemoval;
   readonly #repairer: SegmentRepairer;
+  #pendingRoll: Promise<void> | undefined;
   #isEnding = false;
   #wasClosedCleanly = false;
   #truncations = 0;
@@ -283,8 +284,17 @@ export class PartitionLog {
     return findProducerSnapshot(this.#folder, this.logEndOffset);
   }
 
+  /**
+   * Flushes the appended batches, and starts a new segment. Calls during a pending roll share that roll, so periodic
+   * calls do not accumulate barriers on a slow disk. Batches that were appended after the first call can therefore be
+   * in the new segment.
+   */
   roll(): Promise<void> {
-    return this.#writer.barrier(() => this.#writer.rollWithinBarrier());
+    if (this.#pendingRoll !== undefined) return this.#pendingRoll.then(() => this.#writer.flush());
+    this.#pendingRoll = this.#writer
+      .barrier(() => this.#writer.rollWithinBarrier())
+      .finally(() => (this.#pendingRoll = undefined));
+    return this.#pendingRoll;
   }
 
   /** Raises the log start offset, and makes the log durable up to this offset. */

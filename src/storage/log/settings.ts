@@ -72,7 +72,7 @@ export interface LogSettings {
   /**
    * Maximum time difference between the first batch and the last batch of a segment. If the next batch would exceed it,
    * the log starts a new segment. Retention does not delete the active segment. Without this limit, records would never
-   * expire in a log that receives little data.
+   * expire in a log that receives little data. `rollIsDue` has an exception for logs with many segments.
    */
   readonly segmentAgeMsMax: number;
   /**
@@ -117,13 +117,21 @@ export function assertSettings(settings: LogSettings): void {
   }));
 }
 
+/**
+ * If a log has `manySegments` segments, it does not roll a segment below `smallSegmentBytes` because of its age.
+ * Producers choose the timestamps, so without this rule, every small batch could start a new segment.
+ */
+const manySegments = 256;
+const smallSegmentBytes = 1024 * 1024;
+
 export function rollIsDue(
   { segmentBytesMax, segmentAgeMsMax }: LogSettings,
-  segment: { readonly sizeBytes: number; readonly firstTimestampMs: number },
+  segment: { readonly sizeBytes: number; readonly firstTimestampMs: number; readonly segmentCount: number },
   next: { readonly sizeBytes: number; readonly maxTimestampMs: number },
 ): boolean {
   if (segment.sizeBytes === 0) return false;
   if (segment.sizeBytes + next.sizeBytes > segmentBytesMax) return true;
+  if (segment.segmentCount >= manySegments && segment.sizeBytes < smallSegmentBytes) return false;
   return segment.firstTimestampMs >= 0 && next.maxTimestampMs - segment.firstTimestampMs >= segmentAgeMsMax;
 }
 

@@ -123,7 +123,7 @@ interface WriteBatch {
 
 function takeWriteBatch(
   waiting: RingQueue<PendingAppend>,
-  { active, epochs }: LogSegments,
+  { active, sealed, epochs }: LogSegments,
   settings: LogSettings,
 ): WriteBatch {
   const { end } = active;
@@ -145,8 +145,8 @@ function takeWriteBatch(
     const sizeBytes = ownedBytes.length;
     if (batches.length > 0) {
       const isFull = position - end.position + sizeBytes > settings.writeBytesMax;
-      if (isFull || rollIsDue(settings, { sizeBytes: position, firstTimestampMs }, { sizeBytes, maxTimestampMs }))
-        break;
+      const segment = { sizeBytes: position, firstTimestampMs, segmentCount: sealed.length + 1 };
+      if (isFull || rollIsDue(settings, segment, { sizeBytes, maxTimestampMs })) break;
     }
     if (firstTimestampMs < 0) firstTimestampMs = maxTimestampMs;
     const isEssential = baseOffset !== offset || leaderEpoch !== epoch;
@@ -501,7 +501,9 @@ export class LogWriter {
     const first = next.batches[next.takenCount];
     assert(first !== undefined, 'a waiting append must have a batch to write');
     const size = { sizeBytes: first.ownedBytes.length, maxTimestampMs: first.maxTimestampMs };
-    if (rollIsDue(this.#settings, segments.active, size)) return this.#startRoll();
+    const { sizeBytes, firstTimestampMs } = segments.active;
+    const segment = { sizeBytes, firstTimestampMs, segmentCount: segments.sealed.length + 1 };
+    if (rollIsDue(this.#settings, segment, size)) return this.#startRoll();
     if (!this.#locks.tryAcquire('write')) return;
     const batch = takeWriteBatch(this.#waiting, segments, this.#settings);
     if (this.#mayWriteDurably(batch) && this.#locks.tryAcquire('flush'))

@@ -8,6 +8,7 @@ import { position } from '../../../src/record/header.ts';
 import { checkpointNames } from '../../../src/storage/log/checkpoint.ts';
 import { LogDisk } from '../../../src/storage/log/disk.ts';
 import type { PartitionLog } from '../../../src/storage/log/log.ts';
+import { logSettingsDefault } from '../../../src/storage/log/settings.ts';
 import type { StoredBatch } from '../../../src/storage/segment/batch.ts';
 import { someTimeMs } from '../../record/batch-fixture.ts';
 import { ExpectedLog } from '../../sim/partition-log/expected-log.ts';
@@ -263,4 +264,20 @@ test('S8: an interrupted start without a checkpoint loses no records, and the ne
     expect(await stage.waitFor(readAll(again)), `power cut after ${cutAt} operations`).toEqual(bytesOf(chain(2)));
   }
   expect(unreported).toBeGreaterThan(0);
+});
+
+test('many calls of roll share one pending roll', async () => {
+  const { stage, log } = await opened(3);
+  await stage.waitFor(Promise.all(Array.from({ length: 2_000 }, () => log.roll())));
+  await stage.waitFor(log.append(chain(1, 3)).then(() => log.roll()));
+  expect(log.segments.map(({ base }) => base)).toEqual([0, 3, 4]);
+});
+
+test('timestamps alone cannot make a log create more than 256 small segments', async () => {
+  const { stage, log } = await opened(0, { settings: { ...logSettingsDefault, segmentAgeMsMax: 1000 } });
+  const batchAt = (at: number, text?: string) => makeBatch({ at, timestampMs: at * 1000 }, text);
+  await stage.waitFor(log.append(Array.from({ length: 300 }, (_, at) => batchAt(at))));
+  expect(log.segments).toHaveLength(256);
+  await stage.waitFor(log.append([batchAt(300, 'x'.repeat(1024 * 1024)), batchAt(301), batchAt(302)]));
+  expect(log.segments.slice(255).map(({ base }) => base)).toEqual([255, 301]);
 });
