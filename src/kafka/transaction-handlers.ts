@@ -232,8 +232,11 @@ function codeOf(outcome: TransactionOutcomes | Denied, knowsFencedError: boolean
   return errorCodes[isBusy ? 'coordinator-not-available' : 'not-coordinator'].code;
 }
 
-function refusalCode({ type }: TransactionRefusal, knowsFencedError: boolean): number {
-  switch (type) {
+function refusalCode(refusal: TransactionRefusal, knowsFencedError: boolean): number {
+  // A retry does not help while the coordinator is full.
+  if (refusal.type === 'limit-reached' && ['newStateBytesMax', 'stateBytesMax'].includes(refusal.limit))
+    return kafkaErrors.policyViolation;
+  switch (refusal.type) {
     case 'invalid-timeout':
       return transactionErrors.invalidTransactionTimeout;
     case 'unknown-producer':

@@ -77,6 +77,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
    * completion records, so the coordinator writes these records again.
    */
   readonly #unfinished = new Map<string, EndingTransaction>();
+  /** Estimated memory of all producers. */
+  #sizeBytes = 0;
   #next = new PendingWrite();
   #inFlight: PendingWrite | undefined;
   #idleCheckedMs: number | undefined;
@@ -114,6 +116,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
     this.#hasBegun = true;
     for (const [transactionalId, producer] of this.#producers) {
       this.#idsByProducer.set(producer.producerId, transactionalId);
+      this.#sizeBytes += producerBytes(transactionalId, producer);
       this.#restoreDeadline(transactionalId, producer, moment, takeoverMs);
       this.#sendOutcome(transactionalId, producer);
     }
@@ -204,12 +207,14 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
 
   #initProducer(command: InitProducer, moment: EventTime): Decided {
     const { transactionalId, timeoutMs, newProducerId, current } = command;
-    const { timeoutMsMax, transactionalIdsMax } = this.#limits;
+    const { timeoutMsMax, transactionalIdsMax, newStateBytesMax } = this.#limits;
     if (timeoutMs <= 0 || timeoutMs > timeoutMsMax) return refused({ type: 'invalid-timeout', timeoutMs });
     const known = this.#producers.get(transactionalId);
     if (known === undefined) {
       if (this.#producers.size >= transactionalIdsMax)
         return refused({ type: 'limit-reached', limit: 'transactionalIdsMax', max: transactionalIdsMax });
+      if (this.#sizeBytes >= newStateBytesMax)
+        return refused({ type: 'limit-reached', limit: 'newStateBytesMax', max: newStateBytesMax });
       if (newProducerId === undefined) return refused({ type: 'needs-producer-id' });
       // A new producer has no previous epoch, so the code clears `current`. Otherwise, a later request in epoch 0 could
       // look like a retry.
@@ -291,10 +296,15 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       startedMs: isOngoing ? known.startedMs : wallMs,
       changedMs: wallMs,
     };
-    const { participantsMax: max, groupsMax } = this.#limits;
+    const { participantsMax: max, groupsMax, stateBytesMax } = this.#limits;
     if (next.groups.length > groupsMax) return refused({ type: 'limit-reached', limit: 'groupsMax', max: groupsMax });
     if (next.partitions.length + next.groups.length > max)
       return refused({ type: 'limit-reached', limit: 'participantsMax', max });
+    if (
+      this.#sizeBytes >= stateBytesMax &&
+      producerBytes(transactionalId, next) > producerBytes(transactionalId, known)
+    )
+      return refused({ type: 'limit-reached', limit: 'stateBytesMax', max: stateBytesMax });
     this.#put(transactionalId, next);
     if (!isOngoing) this.#deadlines.set(transactionalId, nowMs + known.timeoutMs);
     return ok({ type: 'added' });
@@ -469,6 +479,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
 
   #apply(transactionalId: string, value: TransactionalProducer | undefined): void {
     const before = this.#producers.get(transactionalId);
+    this.#sizeBytes += producerBytes(transactionalId, value) - producerBytes(transactionalId, before);
     if (before !== undefined) this.#idsByProducer.delete(before.producerId);
     if (value === undefined) this.#producers.delete(transactionalId);
     else {
@@ -547,6 +558,13 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
 export function afterUncleanElection(producer: TransactionalProducer): TransactionalProducer {
   const phase = producer.phase === 'ongoing' ? 'prepare-abort' : producer.phase;
   return { ...producer, producerEpoch: producerEpochMax + 1, replacedEpoch: undefined, phase };
+}
+
+/** Estimates the memory of a producer. A character can need two bytes. */
+function producerBytes(transactionalId: string, producer: TransactionalProducer | undefined): number {
+  if (producer === undefined) return 0;
+  const groupsBytes = producer.groups.reduce((sum, group) => sum + 32 + 2 * group.length, 0);
+  return 384 + 2 * transactionalId.length + 112 * producer.partitions.length + groupsBytes;
 }
 
 function hasOutcome({ phase }: TransactionalProducer, outcome: TransactionOutcome): boolean {

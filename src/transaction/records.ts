@@ -6,6 +6,16 @@
 import type { GroupId, ProducerId, TopicIdPartition } from '../base/ids.ts';
 
 export const transactionLimits = {
+  /**
+   * Maximum estimated memory for all producers of one coordinator. One broker can run all twelve coordinators, so twelve
+   * times this size must fit into its heap.
+   */
+  stateBytesMax: 24 * 1024 * 1024,
+  /**
+   * At this size, the coordinator rejects new transactional ids. The rest of `stateBytesMax` is a reserve for the
+   * transactions of existing producers.
+   */
+  newStateBytesMax: 20 * 1024 * 1024,
   transactionalIdsMax: 100_000,
   /** Maximum number of partitions and groups in one transaction. */
   participantsMax: 10_000,

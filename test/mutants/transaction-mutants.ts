@@ -398,4 +398,13 @@ export const transactionMutants: readonly Mutant[] = [
     scenario: 'transactions',
     breaks: /the history of the transactions has no violation[^]*aborted-read/,
   },
+  {
+    id: 'X121',
+    bug: 'a new coordinator does not count the size of the producers in the log',
+    file: 'src/transaction/coordinator.ts',
+    find: 'this.#sizeBytes += producerBytes(transactionalId, producer);',
+    replace: '',
+    tests: ['test/transaction/coordinator.test.ts'],
+    breaks: /a full coordinator rejects new ids/,
+  },
 ];

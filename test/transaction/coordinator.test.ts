@@ -3,7 +3,7 @@
  */
 import { expect, test } from 'vitest';
 import { groupId, producerId } from '../../src/base/ids.ts';
-import { firstId, group, partitionOf, TestTransactions } from './coordinator-harness.ts';
+import { firstId, group, partitionOf, TestCoordinator, TestTransactions } from './coordinator-harness.ts';
 
 const refusedAs = (type: string) => ({ type: 'refused', problem: { type } });
 const done = { type: 'done' };
@@ -355,4 +355,23 @@ test('a transaction cannot contain more groups than fit into its record', () => 
   const groups = Array.from({ length: 1_001 }, (_, at) => groupId(`group-${at}`));
   expect(stage.add('app', 0, [], groups.slice(1))).toMatchObject(done);
   expect(stage.add('app', 0, [], groups)).toMatchObject({ problem: { type: 'limit-reached', limit: 'groupsMax' } });
+});
+
+test('a full coordinator rejects new ids and larger transactions, but ends open transactions', () => {
+  const stage = new TestTransactions();
+  const partitions = Array.from({ length: 10_000 }, (_, at) => at);
+  const limitOf = (limit: string) => ({ problem: { type: 'limit-reached', limit } });
+  stage.init('app');
+  stage.add('app', 0, [0], []);
+  const idle = Array.from({ length: 10 }, (_, at) => `idle-${at}`);
+  for (const id of idle) stage.init(id);
+  const started = Array.from({ length: 20 }, (_, at) => stage.begin(`new-${at}`, 1, partitions));
+  expect(started.at(-1)).toMatchObject(limitOf('newStateBytesMax'));
+  const continued = idle.map((id) => stage.begin(id, 1, partitions));
+  expect([continued[0], continued.at(-1)]).toMatchObject([done, limitOf('stateBytesMax')]);
+  stage.coordinator = new TestCoordinator(stage.log, stage.time);
+  expect(stage.add('app', 0, [1], [])).toMatchObject(limitOf('stateBytesMax'));
+  expect(stage.end('app', 0, 'commit')).toMatchObject(done);
+  stage.applyOutcome();
+  expect(stage.add('app', 0, [1], [])).toMatchObject(done);
 });
