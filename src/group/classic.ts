@@ -8,6 +8,7 @@ import { groupBy } from '../base/group-by.ts';
 import { groupEpoch, type GroupEpoch, type GroupId, type MemberId } from '../base/ids.ts';
 import { ok, refused, type Result } from '../base/result.ts';
 import {
+  checkStateSize,
   limitReached,
   type ClassicCommand,
   type ClassicGeneration,
@@ -20,6 +21,7 @@ import {
   type SyncClassic,
 } from './commands.ts';
 import type { ClassicMember, ClassicState, GroupLimits, GroupState } from './records.ts';
+import { classicMemberBytes, sumOf } from './state-size.ts';
 import type { Group, GroupEdit } from './table.ts';
 
 export interface ClassicContext {
@@ -170,9 +172,12 @@ export class ClassicGroups {
     const group = context.edit.table.get(groupId);
     const members = nextMembers(group?.state?.classic, joins);
     const previousId = findStaticMember(members, instanceId);
-    const others = [...members].filter(([id]) => id !== (memberId ?? previousId)).map(([, member]) => member);
+    const knownId = memberId ?? previousId;
+    const others = [...members].filter(([id]) => id !== knownId).map(([, member]) => member);
     const protocolType = joins.values().next().value?.command.protocolType ?? group?.state?.classic?.protocolType;
-    const problem = checkJoin(command, { group, others, protocolType }, context);
+    const problem =
+      checkJoin(command, { group, others, protocolType }, context) ??
+      checkGrowth(command, knownId === undefined ? undefined : members.get(knownId), context);
     if (problem !== undefined) return this.#refuse(callId, groupId, problem);
     if (memberId === undefined) {
       if (previousId !== undefined) return this.#replaceStaticMember(callId, command, previousId, context);
@@ -319,9 +324,13 @@ export class ClassicGroups {
     if (earlier !== undefined) this.#refuse(earlier, groupId, { type: 'rebalance-in-progress' });
     syncs.set(memberId, callId);
     if (memberId !== classic.leader) return undefined;
-    if (sumOf(ownedAssignments.values(), ({ length }) => length) > limits.classicBytesMax) {
+    const sizeProblem =
+      sumOf(ownedAssignments.values(), ({ length }) => length) > limits.classicBytesMax
+        ? limitReached(limits, 'classicBytesMax')
+        : checkStateSize(edit.table, limits, 'stateBytesMax');
+    if (sizeProblem !== undefined) {
       syncs.delete(memberId);
-      return this.#refuse(callId, groupId, limitReached(limits, 'classicBytesMax'));
+      return this.#refuse(callId, groupId, sizeProblem);
     }
     const members = new Map(
       Array.from(classic.members, ([id, member]) => {
@@ -499,6 +508,16 @@ function checkJoin(
   return sumOf(members, metadataBytes) > limits.classicBytesMax ? limitReached(limits, 'classicBytesMax') : undefined;
 }
 
+function checkGrowth(
+  command: JoinClassic,
+  previous: ClassicMember | undefined,
+  { edit, limits }: ClassicContext,
+): GroupRefusal | undefined {
+  if (previous === undefined) return checkStateSize(edit.table, limits, 'newStateBytesMax');
+  const grows = classicMemberBytes(memberOf(command)) > classicMemberBytes(previous);
+  return grows ? checkStateSize(edit.table, limits, 'stateBytesMax') : undefined;
+}
+
 /** Returns the protocols that all members support. The protocol that most members prefer comes first. */
 function commonProtocols(members: Iterable<ClassicMember>): readonly string[] {
   const all = [...members];
@@ -618,12 +637,6 @@ function metadataBytes({ clientId, host, instanceId = '', protocols }: ClassicMe
   const textLength = clientId.length + host.length + instanceId.length;
   const protocolBytes = sumOf(protocols, ({ name, ownedMetadata }) => 3 * name.length + ownedMetadata.length);
   return 3 * textLength + protocolBytes + protocolOverheadBytes * protocols.length;
-}
-
-function sumOf<Item>(items: Iterable<Item>, valueOf: (item: Item) => number): number {
-  let sum = 0;
-  for (const item of items) sum += valueOf(item);
-  return sum;
 }
 
 function firstOf<Item>(items: Iterable<Item>): Item {

@@ -334,6 +334,19 @@ export function limitReached(limits: GroupLimits, limit: keyof GroupLimits): Gro
   return { type: 'limit-reached', limit, max: limits[limit] };
 }
 
+/** Returns an error if the state has reached the limit. The last accepted request can exceed the limit. */
+export function checkStateSize(
+  { sizeBytes }: { readonly sizeBytes: number },
+  limits: GroupLimits,
+  limit: 'newStateBytesMax' | 'stateBytesMax',
+): GroupRefusal | undefined {
+  return sizeBytes >= limits[limit] ? limitReached(limits, limit) : undefined;
+}
+
+export function isStateSizeRefusal(refusal: GroupRefusal): boolean {
+  return refusal.type === 'limit-reached' && ['newStateBytesMax', 'stateBytesMax'].includes(refusal.limit);
+}
+
 export type CoordinatorEvent = EventTime &
   (
     | { readonly type: 'call'; readonly callId: number; readonly command: GroupCommand }

@@ -5,8 +5,16 @@
 import { assert } from '../base/assert.ts';
 import { groupEpoch, type GroupId, type MemberId } from '../base/ids.ts';
 import { ok, refused, type Result } from '../base/result.ts';
-import { limitReached, type Assignment, type GroupRefusal, type Heartbeat, type LeaveGroup } from './commands.ts';
+import {
+  checkStateSize,
+  limitReached,
+  type Assignment,
+  type GroupRefusal,
+  type Heartbeat,
+  type LeaveGroup,
+} from './commands.ts';
 import type { GroupLimits, MemberState, MemberSpec } from './records.ts';
+import { specBytes } from './state-size.ts';
 import type { GroupEdit, Group } from './table.ts';
 import { TopicRegex } from './topic-regex.ts';
 import { isTooComplex, matchTopics, noPartitions, regexIn } from './topics.ts';
@@ -35,6 +43,8 @@ export function decideHeartbeat(
   if (command.instanceId !== undefined && command.instanceId !== member.instanceId)
     return refused({ type: 'unknown-member', memberId });
   if (epoch > member.epoch) return refused({ type: 'fenced-member-epoch', epoch, current: member.epoch });
+  const sizeProblem = spec === undefined ? undefined : checkGrowth(edit, { previous: member, spec }, context);
+  if (sizeProblem !== undefined) return refused(sizeProblem);
   if (epoch === member.epoch) acknowledgeRevocation(edit, command, command.owned);
   if (spec !== undefined && !isSameSpec(spec, member)) {
     const current = edit.table.get(groupId)?.members.get(memberId) ?? member;
@@ -83,7 +93,9 @@ function join(edit: GroupEdit, command: Heartbeat, context: DecideContext): Resu
   const classicMembers = group?.state?.classic?.members.size ?? 0;
   if (classicMembers > 0) return refused({ type: 'other-protocol', members: classicMembers });
   const previous = findPreviousMember(group, memberId, spec);
-  const problem = checkLimits(edit, { group, isNew: previous === undefined, spec }, context);
+  const problem =
+    checkLimits(edit, { group, isNew: previous === undefined, spec }, context) ??
+    checkGrowth(edit, { previous: previous?.[1], spec }, context);
   if (problem !== undefined) return refused(problem);
   const target = previous?.[1].target ?? noPartitions;
   if (previous !== undefined) edit.put({ type: 'member', groupId, memberId: previous[0], value: undefined });
@@ -173,4 +185,17 @@ function checkLimits(
   const partitions = matchTopics(topics, spec.topics).reduce((total, { partitionCount }) => total + partitionCount, 0);
   if (partitions > limits.partitionsPerGroupMax) return limitReached(limits, 'partitionsPerGroupMax');
   return undefined;
+}
+
+/** An additional topic or pattern needs memory even if its name is short, because it adds partitions to the group. */
+function checkGrowth(
+  { table }: GroupEdit,
+  { previous, spec }: { previous: MemberSpec | undefined; spec: MemberSpec },
+  { limits }: DecideContext,
+): GroupRefusal | undefined {
+  if (previous === undefined) return checkStateSize(table, limits, 'newStateBytesMax');
+  const problem = checkStateSize(table, limits, 'stateBytesMax');
+  if (problem === undefined) return undefined;
+  const known = new Set(previous.topics);
+  return specBytes(spec) > specBytes(previous) || spec.topics.some((topic) => !known.has(topic)) ? problem : undefined;
 }

@@ -6,6 +6,7 @@ import { ok, refused, type Result } from '../base/result.ts';
 import { findClassicProblem, removeClassicMembers } from './classic.ts';
 import { removeMembers, type DecideContext } from './members.ts';
 import {
+  checkStateSize,
   limitReached,
   type CommitOffsets,
   type CommitOutcome,
@@ -55,7 +56,7 @@ export function storeAcceptedOffsets(
   store: StoreOffset,
 ): Result<GroupAnswer, GroupRefusal> {
   const { groupId, member, offsets } = command;
-  const problem = checkOffsetMetadata(offsets, context);
+  const problem = checkOffsetLimits(edit, command, context);
   if (problem !== undefined) return refused(problem);
   const group = edit.table.get(groupId);
   if (member === undefined) {
@@ -105,7 +106,7 @@ export function decideReset(
   context: DecideContext,
 ): Result<GroupAnswer, GroupRefusal> {
   const { groupId, offsets, force } = command;
-  const problem = checkOffsetMetadata(offsets, context);
+  const problem = checkOffsetLimits(edit, command, context);
   if (problem !== undefined) return refused(problem);
   const group = edit.table.get(groupId);
   const membersFenced = group === undefined ? 0 : countMembers(group);
@@ -247,13 +248,19 @@ export function putOffset(
   return 'committed';
 }
 
-export function checkOffsetMetadata(
-  offsets: readonly OffsetToCommit[],
+/** Even a full coordinator accepts an offset that replaces an earlier offset, unless the new note is longer. */
+export function checkOffsetLimits(
+  { table }: GroupEdit,
+  { groupId, offsets }: Pick<CommitOffsets, 'groupId' | 'offsets'>,
   { limits }: DecideContext,
 ): GroupRefusal | undefined {
-  return offsets.some(({ note }) => note.length > limits.noteLengthMax)
-    ? limitReached(limits, 'noteLengthMax')
-    : undefined;
+  if (offsets.some(({ note }) => note.length > limits.noteLengthMax)) return limitReached(limits, 'noteLengthMax');
+  const problem = checkStateSize(table, limits, 'newStateBytesMax');
+  if (problem === undefined) return undefined;
+  const group = table.get(groupId);
+  const needsMemory = ({ topicId, partition, note }: OffsetToCommit): boolean =>
+    note.length > (group?.offsets.get(topicId)?.get(partition)?.note.length ?? -1);
+  return group === undefined || offsets.some(needsMemory) ? problem : undefined;
 }
 
 function checkIdle(

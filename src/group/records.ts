@@ -10,6 +10,16 @@ import type { LeaderEpoch, Offset } from '../base/positions.ts';
 import type { PartitionSet } from './topics.ts';
 
 export const groupLimits = {
+  /**
+   * Maximum estimated memory for all groups of one coordinator. One broker can run all twelve coordinators, so twelve
+   * times this size must fit into its heap.
+   */
+  stateBytesMax: 128 * 1024 * 1024,
+  /**
+   * At this size, the coordinator rejects new groups, members and offsets. The rest of `stateBytesMax` is a reserve for
+   * the rebalances and transactions of existing groups.
+   */
+  newStateBytesMax: 120 * 1024 * 1024,
   groupsMax: 10_000,
   membersPerGroupMax: 1_000,
   topicsPerMemberMax: 1_000,

@@ -12,6 +12,7 @@ import {
   type MemberState,
   type TransactionOffsets,
 } from './records.ts';
+import { recordBytes, topicBytes } from './state-size.ts';
 
 export interface Group {
   readonly groupId: GroupId;
@@ -54,6 +55,12 @@ export function hasMember({ members, state }: GroupMembers, memberId: MemberId):
 
 export class GroupTable {
   readonly #groups = new Map<GroupId, OwnedGroup>();
+  #sizeBytes = 0;
+
+  /** Estimated memory of all groups. */
+  get sizeBytes(): number {
+    return this.#sizeBytes;
+  }
 
   get groups(): ReadonlyMap<GroupId, Group> {
     return this.#groups;
@@ -67,7 +74,9 @@ export class GroupTable {
   apply(record: GroupRecord): GroupRecord {
     const { groupId } = record;
     const group = this.#groups.get(groupId) ?? newGroup(groupId);
+    const topicsBefore = group.offsets.size;
     const before = change(group, record);
+    this.#sizeBytes += recordBytes(record) - recordBytes(before) + (group.offsets.size - topicsBefore) * topicBytes;
     const { state, members, offsets, transactions } = group;
     if (state === undefined && members.size + offsets.size + transactions.size === 0) this.#groups.delete(groupId);
     else this.#groups.set(groupId, group);

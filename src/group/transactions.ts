@@ -6,6 +6,7 @@ import type { GroupId, ProducerId } from '../base/ids.ts';
 import { ok, refused, type Result } from '../base/result.ts';
 import type { TransactionVerifications } from '../base/transactions.ts';
 import {
+  checkStateSize,
   limitReached,
   type CommitInTransaction,
   type EndGroupTransaction,
@@ -14,7 +15,7 @@ import {
   type OffsetToCommit,
 } from './commands.ts';
 import type { DecideContext } from './members.ts';
-import { checkOffsetMetadata, ensureGroup, putOffset, storeAcceptedOffsets } from './offsets.ts';
+import { checkOffsetLimits, ensureGroup, putOffset, storeAcceptedOffsets } from './offsets.ts';
 import type { CommittedOffset, TransactionOffsets } from './records.ts';
 import type { Group, GroupEdit } from './table.ts';
 import { partitionSetOf, type PartitionSet } from './topics.ts';
@@ -35,7 +36,8 @@ export function decideTransactionCommit(
   const { groupId, producerId, producerEpoch, offsets, member, verified } = command;
   const { verifications, wallMs, limits } = context;
   const { groups } = edit.table;
-  const problem = checkOffsetMetadata(offsets, context);
+  // Offsets in a transaction always need memory, because the earlier offsets stay until the transaction ends.
+  const problem = checkOffsetLimits(edit, command, context) ?? checkStateSize(edit.table, limits, 'stateBytesMax');
   if (problem !== undefined) return refused(problem);
   if (!groups.has(groupId) && groups.size >= limits.groupsMax) return refused(limitReached(limits, 'groupsMax'));
   const found = edit.table.get(groupId)?.transactions.get(producerId);

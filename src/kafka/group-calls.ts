@@ -20,7 +20,13 @@ import {
 import { ok, refused, type OutOfRange, type Result } from '../base/result.ts';
 import { delay } from '../ports/clock.ts';
 import type { GroupOutcome } from '../broker/coordinator/groups.ts';
-import type { ClassicHeartbeat, GroupAnswer, GroupCommand, GroupRefusal } from '../group/commands.ts';
+import {
+  isStateSizeRefusal,
+  type ClassicHeartbeat,
+  type GroupAnswer,
+  type GroupCommand,
+  type GroupRefusal,
+} from '../group/commands.ts';
 import type { AclOperation } from '../metadata/access.ts';
 import { kafkaErrorCode } from './errors.ts';
 import type { KafkaCall } from './handler.ts';
@@ -51,6 +57,7 @@ export const groupErrors = {
   invalidGroupId: 24,
   invalidSessionTimeout: 26,
   rebalanceInProgress: 27,
+  invalidCommitOffsetSize: 28,
   memberIdRequired: 79,
   groupSubscribedToTopic: 86,
   groupMaxSizeReached: 81,
@@ -169,7 +176,12 @@ export function answerOf<Type extends GroupAnswer['type']>(
 ): Result<Extract<GroupAnswer, { type: Type }>, GroupProblem> {
   if (outcome.type === 'done' && outcome.answer.type === type)
     return ok(outcome.answer as Extract<GroupAnswer, { type: Type }>);
-  if (outcome.type === 'refused') return refused({ code: refusalCode(outcome.problem), refusal: outcome.problem });
+  if (outcome.type === 'refused') {
+    const { problem: refusal } = outcome;
+    // Clients do not expect GROUP_MAX_SIZE_REACHED in the response to a commit.
+    const isCommitTooLarge = type === 'committed' && isStateSizeRefusal(refusal);
+    return refused({ code: isCommitTooLarge ? groupErrors.invalidCommitOffsetSize : refusalCode(refusal), refusal });
+  }
   if (outcome.type === 'loading') return refused({ code: errorCodes['coordinator-loading'].code, refusal: undefined });
   return refused(lookAgain);
 }

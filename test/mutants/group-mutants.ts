@@ -320,4 +320,13 @@ export const groupMutants: readonly Mutant[] = [
     tests: ['test/kafka/groups.test.ts'],
     breaks: /a negative partition/,
   },
+  {
+    id: 'GR28',
+    bug: 'a full coordinator accepts new offsets of an existing group',
+    file: 'src/group/offsets.ts',
+    find: 'group === undefined || offsets.some(needsMemory)',
+    replace: 'group === undefined',
+    tests: ['test/group/state-size.test.ts'],
+    breaks: /rejects new groups, members and offsets/,
+  },
 ];

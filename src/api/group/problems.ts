@@ -4,7 +4,7 @@
 import { assertUnreachable } from '../../base/assert.ts';
 import type { GroupId } from '../../base/ids.ts';
 import type { GroupOutcome } from '../../broker/coordinator/groups.ts';
-import type { GroupRefusal } from '../../group/commands.ts';
+import { isStateSizeRefusal, type GroupRefusal } from '../../group/commands.ts';
 import type { PartitionRef } from '../../wire/api/log-values.ts';
 import type { ApiProblem } from '../server/problems.ts';
 
@@ -115,14 +115,20 @@ function refusalProblem(name: string, problem: GroupRefusal): ApiProblem {
         violations: [{ field: problem.field, description: problem.why }],
       };
     case 'limit-reached':
-      return {
-        error: 'limit-reached',
-        message: `${name} would exceed the limit ${problem.limit}, which is ${problem.max}; send a smaller request`,
-        metadata: { limit: problem.limit, value: String(problem.max) },
-      };
+      return limitProblem(name, problem);
     default:
       return assertUnreachable(problem);
   }
+}
+
+function limitProblem(name: string, problem: Extract<GroupRefusal, { type: 'limit-reached' }>): ApiProblem {
+  return {
+    error: 'limit-reached',
+    message: isStateSizeRefusal(problem)
+      ? `the coordinator of ${name} has reached the limit ${problem.limit}, which is ${problem.max}; delete unused groups or offsets`
+      : `${name} would exceed the limit ${problem.limit}, which is ${problem.max}; send a smaller request`,
+    metadata: { limit: problem.limit, value: String(problem.max) },
+  };
 }
 
 /** The metadata of this broker may be behind. The client does not retry a call that fails with `unknown-topic`. */
