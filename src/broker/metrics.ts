@@ -37,7 +37,7 @@ function compactionInfo(driver: ReplicaDriver, image: MetadataImage, nowMs: numb
   const plan = compactionPlanFor(driver, image, nowMs);
   if (plan === undefined) return undefined;
   const { dirtyRatio, dirtyBytes } = plan;
-  return { dirtyRatio, dirtyBytes, compactedAtMs: driver.log.compaction.facts.passes.at(-1)?.firstAtMs };
+  return { dirtyRatio, dirtyBytes, compactedAtMs: driver.log.compaction.summary.passes.at(-1)?.firstAtMs };
 }
 
 interface PartitionMetricsSource {

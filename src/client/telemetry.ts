@@ -35,7 +35,7 @@ interface TelemetrySpan {
 /** Values of SpanKind and SpanStatusCode in @opentelemetry/api. */
 const [producerKind, consumerKind, errorStatus] = [3, 4, 2];
 
-interface SpanFacts {
+interface SpanOptions {
   readonly topic: string;
   readonly operation: 'send' | 'process';
   readonly attributes?: Readonly<Record<string, string | number>>;
@@ -104,7 +104,7 @@ export function tracedProcess<Value>(
 
 async function inSpan<Value>(
   { trace, context }: Telemetry,
-  { topic, operation, attributes }: SpanFacts,
+  { topic, operation, attributes }: SpanOptions,
   parent: unknown,
   work: (context: unknown, span: TelemetrySpan) => Promise<Value>,
 ): Promise<Value> {

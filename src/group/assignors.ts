@@ -4,13 +4,13 @@
  */
 import { assert } from '../base/assert.ts';
 import type { MemberId, TopicId } from '../base/ids.ts';
-import { partitionsIn, type PartitionSet, type TopicFacts } from './topics.ts';
+import { partitionsIn, type PartitionSet, type TopicInfo } from './topics.ts';
 
 export interface Assignee {
   readonly memberId: MemberId;
   readonly instanceId: string | undefined;
   readonly rack: string | undefined;
-  readonly topics: readonly TopicFacts[];
+  readonly topics: readonly TopicInfo[];
   readonly previous: PartitionSet;
 }
 
@@ -20,7 +20,7 @@ interface MemberAssignment extends Assignee {
 }
 
 interface SubscribedTopic {
-  readonly topic: TopicFacts;
+  readonly topic: TopicInfo;
   readonly subscribers: MemberAssignment[];
 }
 

@@ -15,7 +15,7 @@ import {
   matchTopics,
   partitionsIn,
   type PartitionSet,
-  type TopicFacts,
+  type TopicInfo,
   type TopicsView,
 } from './topics.ts';
 
@@ -45,7 +45,7 @@ export function rebalanceIfNeeded(edit: GroupEdit, groupId: GroupId, context: Re
 function computeTargets({ state, members }: Group, { topics }: RebalanceContext): ReadonlyMap<MemberId, PartitionSet> {
   const assignor = assignors[state?.assignor ?? 'balanced'];
   // Most members have the same subscription, and a pattern must be compared with every topic name.
-  const matches = new Map<string, readonly TopicFacts[]>();
+  const matches = new Map<string, readonly TopicInfo[]>();
   return assignor(
     Array.from(members, ([memberId, { instanceId, rack, target, topics: subscription }]) => {
       const key = JSON.stringify(subscription);

@@ -63,7 +63,7 @@ function filtered(set: PartitionSet, isKept: (topicId: TopicId, partition: numbe
   return kept;
 }
 
-export interface TopicFacts {
+export interface TopicInfo {
   readonly topicId: TopicId;
   readonly name: string;
   readonly partitionCount: number;
@@ -71,12 +71,12 @@ export interface TopicFacts {
 }
 
 export interface TopicsView {
-  find(name: string): TopicFacts | undefined;
-  findById(topicId: TopicId): TopicFacts | undefined;
+  find(name: string): TopicInfo | undefined;
+  findById(topicId: TopicId): TopicInfo | undefined;
   /** Returns the topics that a pattern can match: all except internal topics. */
-  all(): Iterable<TopicFacts>;
+  all(): Iterable<TopicInfo>;
   /** Returns the internal topics, with the names that Kafka clients see. */
-  internal(): Iterable<TopicFacts>;
+  internal(): Iterable<TopicInfo>;
 }
 
 /**
@@ -93,13 +93,13 @@ export function isPattern(subscribed: string): boolean {
 }
 
 /** Returns each topic once, sorted by name, and ignores names of topics that do not exist. */
-export function matchTopics(view: TopicsView, subscription: readonly string[]): readonly TopicFacts[] {
-  const matches = new Map<string, TopicFacts>();
+export function matchTopics(view: TopicsView, subscription: readonly string[]): readonly TopicInfo[] {
+  const matches = new Map<string, TopicInfo>();
   for (const name of subscription) {
     const regex = regexIn(name);
     if (regex !== undefined) {
       const parsed = TopicRegex.parse(regex);
-      const addIfMatching = (topic: TopicFacts): void => {
+      const addIfMatching = (topic: TopicInfo): void => {
         if (parsed.ok && parsed.value.matches(topic.name)) matches.set(topic.name, topic);
       };
       for (const topic of view.all()) addIfMatching(topic);

@@ -5,7 +5,7 @@ import { ManualClock } from '../api/memory-call.ts';
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Each computation takes 10 ms. The limiter pauses after each computation with the name `long`. */
-function stage() {
+function harness() {
   const clock = new ManualClock();
   const turns = new ComputationLimiter(clock);
   const done: string[] = [];
@@ -19,7 +19,7 @@ function stage() {
 }
 
 test('with many requests at once, computations take one fifth of the process time, and connections take turns', async () => {
-  const { clock, done, ask } = stage();
+  const { clock, done, ask } = harness();
   for (let count = 0; count < 3; count += 1) void ask('greedy', 'long');
   void ask('other', 'long');
   await settled();
@@ -36,7 +36,7 @@ test('with many requests at once, computations take one fifth of the process tim
 });
 
 test('a short computation does not make other requests wait', async () => {
-  const { done, ask } = stage();
+  const { done, ask } = harness();
   await Promise.all([ask('one', 'page'), ask('one', 'page'), ask('two', 'page')]);
   expect(done).toHaveLength(3);
 });

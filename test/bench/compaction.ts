@@ -113,7 +113,11 @@ async function compact(log: PartitionLog): Promise<{ passes: number; readBytes: 
   const atFirst = process.memoryUsage.rss();
   const total = { passes: 0, readBytes: 0, memoryBytes: 0 };
   for (;;) {
-    const plan = planCompaction(rule, { ...log.compaction.facts, below: log.logEndOffset, isHeldByAll: true }, timeMs);
+    const plan = planCompaction(
+      rule,
+      { ...log.compaction.summary, below: log.logEndOffset, isHeldByAll: true },
+      timeMs,
+    );
     if (plan.nextAction !== 'compact') return total;
     const end = await log.compaction.run({
       plan,

@@ -52,24 +52,24 @@ function closesOnceAndLast(heard: RecordedStream): boolean {
   return heard.count('close') === 1 && heard.calls.at(-1)?.type === 'close';
 }
 
-async function playEnding(stage: StreamHarness, ending: Ending): Promise<Talk> {
-  const talk = await stage.talk({ deadlineMs: ending.deadlineMs });
+async function playEnding(harness: StreamHarness, ending: Ending): Promise<Talk> {
+  const talk = await harness.talk({ deadlineMs: ending.deadlineMs });
   const { opener, acceptor } = talk;
   opener.stream.send([patterned(10, 1)]);
   acceptor.stream.send([patterned(10, 2)]);
-  await stage.fixture.until('both have spoken', () =>
+  await harness.fixture.until('both have spoken', () =>
     [opener, acceptor].every(({ heard }) => heard.messages.length === 1),
   );
   ending.end(talk);
-  await stage.untilClosed(opener, acceptor);
+  await harness.untilClosed(opener, acceptor);
   return talk;
 }
 
 const everyEnding: readonly StreamCase[] = endings.map((ending) => ({
   promise: `a stream that was ${ending.name} closes once and last on both sides, and accepts no more messages`,
   ...(ending.deadlineMs === undefined ? {} : { isForCalls: true }),
-  async play(stage) {
-    const { opener, acceptor } = await playEnding(stage, ending);
+  async play(harness) {
+    const { opener, acceptor } = await playEnding(harness, ending);
     for (const { stream } of [opener, acceptor]) {
       expect(stream.creditBytes).toBe(0);
       stream.send([patterned(10, 3)]);
@@ -78,7 +78,7 @@ const everyEnding: readonly StreamCase[] = endings.map((ending) => ({
     opener.stream.end();
     opener.stream.reset();
     acceptor.stream.close(statusOk);
-    await stage.fixture.settle();
+    await harness.fixture.settle();
     expect(closesOnceAndLast(opener.heard)).toBe(true);
     expect(closesOnceAndLast(acceptor.heard)).toBe(true);
   },
@@ -89,17 +89,17 @@ export const endingCases: readonly StreamCase[] = [
   {
     promise: 'a status reaches the caller with its name, message and details',
     isForCalls: true,
-    async play(stage) {
-      const { channel } = await stage.talk();
+    async play(harness) {
+      const { channel } = await harness.talk();
       const statuses = [
         statusOf('failed-precondition', 'räumen, "dann" 50% weiter', patterned(300, 4)),
         statusOf('unavailable', 'back soon'),
         statusOk,
       ];
       for (const status of statuses) {
-        const { opener, acceptor } = await stage.talkOn(channel);
+        const { opener, acceptor } = await harness.talkOn(channel);
         acceptor.stream.close(status);
-        await stage.untilClosed(opener, acceptor);
+        await harness.untilClosed(opener, acceptor);
         expect(opener.heard.closedAs?.name).toBe(status.name);
         expect(opener.heard.closedAs?.message).toBe(status.message);
         expect(opener.heard.closedAs?.details === undefined).toBe(status.details === undefined);
@@ -111,10 +111,10 @@ export const endingCases: readonly StreamCase[] = [
   },
   {
     promise: 'a reset is CANCELLED on both sides',
-    async play(stage) {
-      const { opener, acceptor } = await stage.talk();
+    async play(harness) {
+      const { opener, acceptor } = await harness.talk();
       opener.stream.reset();
-      await stage.untilClosed(opener, acceptor);
+      await harness.untilClosed(opener, acceptor);
       expect(opener.heard.closedAs?.name).toBe('cancelled');
       expect(acceptor.heard.closedAs?.name).toBe('cancelled');
     },
@@ -122,9 +122,9 @@ export const endingCases: readonly StreamCase[] = [
   {
     promise: 'an expired deadline is DEADLINE_EXCEEDED on both sides',
     isForCalls: true,
-    async play(stage) {
-      const { opener, acceptor } = await stage.talk({ deadlineMs: 1000 });
-      await stage.untilClosed(opener, acceptor);
+    async play(harness) {
+      const { opener, acceptor } = await harness.talk({ deadlineMs: 1000 });
+      await harness.untilClosed(opener, acceptor);
       expect(opener.heard.closedAs?.name).toBe('deadline-exceeded');
       expect(acceptor.heard.closedAs?.name).toBe('deadline-exceeded');
     },
@@ -132,12 +132,12 @@ export const endingCases: readonly StreamCase[] = [
   {
     promise: 'a message over the size limit never arrives, and the caller gets RESOURCE_EXHAUSTED',
     isForCalls: true,
-    async play(stage) {
-      const { channel } = await stage.talk();
+    async play(harness) {
+      const { channel } = await harness.talk();
       for (const speaker of ['opener', 'acceptor'] as const) {
-        const talk = await stage.talkOn(channel);
+        const talk = await harness.talkOn(channel);
         talk[speaker].stream.send([patterned(conformanceLimits.messageBytesMax + 1, 1)]);
-        await stage.untilClosed(talk.opener, talk.acceptor);
+        await harness.untilClosed(talk.opener, talk.acceptor);
         expect(talk.opener.heard.closedAs?.name).toBe('resource-exhausted');
         expect(talk.opener.heard.closedAs?.message).not.toBe('');
         expect(talk.acceptor.heard.closedAs?.name).not.toBe('ok');
@@ -147,25 +147,25 @@ export const endingCases: readonly StreamCase[] = [
   },
   {
     promise: 'a side that ended the stream itself gets only onClose',
-    async play(stage) {
-      const { opener, acceptor, channel } = await stage.talk();
-      const other = await stage.talkOn(channel);
+    async play(harness) {
+      const { opener, acceptor, channel } = await harness.talk();
+      const other = await harness.talkOn(channel);
       for (let index = 0; index < 5; index += 1) {
         acceptor.stream.send([patterned(1000, index)]);
         other.opener.stream.send([patterned(1000, index)]);
       }
       opener.stream.reset();
       other.acceptor.stream.close(statusOk);
-      await stage.untilClosed(opener, acceptor, other.opener, other.acceptor);
+      await harness.untilClosed(opener, acceptor, other.opener, other.acceptor);
       expect(opener.heard.calls.map(({ type }) => type)).toEqual(['close']);
       expect(other.acceptor.heard.calls.map(({ type }) => type)).toEqual(['close']);
     },
   },
   {
     promise: 'no handler is called during a call on its own stream',
-    async play(stage) {
-      const { opener, acceptor, channel } = await stage.talk();
-      const resetAtOnce = stage.open(channel);
+    async play(harness) {
+      const { opener, acceptor, channel } = await harness.talk();
+      const resetAtOnce = harness.open(channel);
       resetAtOnce.stream.reset();
       expect(resetAtOnce.heard.calls).toEqual([]);
       const quiet = (heard: RecordedStream, act: () => void): void => {
@@ -176,16 +176,16 @@ export const endingCases: readonly StreamCase[] = [
       opener.heard.keepsBytes = true;
       acceptor.stream.send([patterned(100, 1)]);
       acceptor.stream.send([patterned(100, 2)]);
-      await stage.fixture.until('they have arrived', () => opener.heard.messages.length === 2);
+      await harness.fixture.until('they have arrived', () => opener.heard.messages.length === 2);
       quiet(opener.heard, () => opener.heard.releaseKept());
       quiet(opener.heard, () => opener.stream.send([patterned(5, 1)]));
       quiet(opener.heard, () => opener.stream.end());
       quiet(acceptor.heard, () => acceptor.stream.close(statusOk));
-      await stage.untilClosed(opener, acceptor, resetAtOnce);
+      await harness.untilClosed(opener, acceptor, resetAtOnce);
       quiet(opener.heard, () => opener.stream.reset());
-      const silent = stage.open(stage.channel(stage.fixture.silentEndpoint()));
+      const silent = harness.open(harness.channel(harness.fixture.silentEndpoint()));
       expect(silent.heard.calls).toEqual([]);
-      await stage.untilClosed(silent);
+      await harness.untilClosed(silent);
     },
   },
 ];

@@ -193,15 +193,15 @@ export interface StreamCase {
    * have these properties.
    */
   readonly isForCalls?: true;
-  play(stage: StreamHarness): Promise<void>;
+  play(harness: StreamHarness): Promise<void>;
 }
 
 export async function playCase(streamCase: StreamCase, fixture: StreamFixture): Promise<void> {
-  const stage = new StreamHarness(fixture);
+  const harness = new StreamHarness(fixture);
   try {
-    await streamCase.play(stage);
+    await streamCase.play(harness);
   } finally {
-    await stage.close();
+    await harness.close();
   }
 }
 

@@ -21,7 +21,7 @@ import {
   partitionSetOf,
   partitionsIn,
   type PartitionSet,
-  type TopicFacts,
+  type TopicInfo,
   type TopicsView,
 } from '../../src/group/topics.ts';
 
@@ -30,7 +30,7 @@ export const topicOf = (number: number): TopicId => topicId(number.toString(16).
 
 /** `{ orders: 4 }` creates the topic `orders` with 4 partitions. */
 export function topicsWith(counts: Readonly<Record<string, number>>, racks: readonly string[] = []): TopicsView {
-  const topics = Object.entries(counts).map(([name, partitionCount]): TopicFacts => {
+  const topics = Object.entries(counts).map(([name, partitionCount]): TopicInfo => {
     const racksOf = (partition: number) => racks.slice(partition % Math.max(1, racks.length)).slice(0, 1);
     return { topicId: topicOf(numberOf(name)), name, partitionCount, racksOf };
   });

@@ -16,8 +16,8 @@ import {
 
 const offsetsOf = { type: 'fetch-offsets', groupId: billing } as const;
 
-function commitWithoutMember(stage: CoordinatorHarness, partition: number, at: number): number {
-  return stage.call({
+function commitWithoutMember(harness: CoordinatorHarness, partition: number, at: number): number {
+  return harness.call({
     type: 'commit-offsets',
     groupId: billing,
     member: undefined,
@@ -26,9 +26,9 @@ function commitWithoutMember(stage: CoordinatorHarness, partition: number, at: n
 }
 
 test('G7: a partition without a committed offset returns no offset instead of 0', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 1, 0);
-  const outcome = stage.callAndExpectAnswer(offsetsOf);
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 1, 0);
+  const outcome = harness.callAndExpectAnswer(offsetsOf);
   const offsets =
     outcome.type === 'done' && outcome.answer.type === 'offsets' ? outcome.answer.offsets.get(orders) : undefined;
   expect(offsets?.get(1)?.offset).toBe(0);
@@ -36,77 +36,77 @@ test('G7: a partition without a committed offset returns no offset instead of 0'
 });
 
 test('G1: every later coordinator has an acknowledged offset', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 0, 41);
-  commitWithoutMember(stage, 0, 42);
-  stage.replaceCoordinator();
-  expect(stage.callAndExpectAnswer(offsetsOf)).toMatchObject({
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 0, 41);
+  commitWithoutMember(harness, 0, 42);
+  harness.replaceCoordinator();
+  expect(harness.callAndExpectAnswer(offsetsOf)).toMatchObject({
     answer: { offsets: new Map([[orders, new Map([[0, expect.objectContaining({ offset: 42 })]])]]) },
   });
 });
 
 test('G6: a coordinator answers only when the described state is in the log', () => {
-  const stage = new CoordinatorHarness();
-  stage.commitsAtOnce = false;
-  const commit = commitWithoutMember(stage, 0, 42);
-  const fetch = stage.call(offsetsOf);
-  const description = stage.call({ type: 'describe-group', groupId: billing });
-  expect([commit, fetch, description].map((call) => stage.outcomes.has(call))).toEqual([false, false, false]);
-  stage.commitWrite();
-  expect([commit, fetch, description].map((call) => stage.outcomes.has(call))).toEqual([true, false, true]);
-  stage.commitWrite();
-  expect(stage.outcomes.get(fetch)).toMatchObject({ type: 'done' });
+  const harness = new CoordinatorHarness();
+  harness.commitsAtOnce = false;
+  const commit = commitWithoutMember(harness, 0, 42);
+  const fetch = harness.call(offsetsOf);
+  const description = harness.call({ type: 'describe-group', groupId: billing });
+  expect([commit, fetch, description].map((call) => harness.outcomes.has(call))).toEqual([false, false, false]);
+  harness.commitWrite();
+  expect([commit, fetch, description].map((call) => harness.outcomes.has(call))).toEqual([true, false, true]);
+  harness.commitWrite();
+  expect(harness.outcomes.get(fetch)).toMatchObject({ type: 'done' });
 });
 
 test('G6: after a rejected write, all state that was decided on it is reverted', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 0, 42);
-  stage.commitsAtOnce = false;
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 0, 42);
+  harness.commitsAtOnce = false;
   const calls = [
-    commitWithoutMember(stage, 0, 50),
-    commitWithoutMember(stage, 1, 1),
-    commitWithoutMember(stage, 0, 60),
+    commitWithoutMember(harness, 0, 50),
+    commitWithoutMember(harness, 1, 1),
+    commitWithoutMember(harness, 0, 60),
   ];
-  const joining = stage.call(heartbeat('a', 0, { spec: spec() }));
-  stage.rejectWrite();
-  expect(calls.map((call) => stage.outcomes.get(call)?.type)).toEqual(['not-written', 'not-written', 'not-written']);
-  expect(stage.outcomes.get(joining)).toEqual({ type: 'not-written' });
-  stage.commitsAtOnce = true;
-  const outcome = stage.callAndExpectAnswer(offsetsOf);
+  const joining = harness.call(heartbeat('a', 0, { spec: spec() }));
+  harness.rejectWrite();
+  expect(calls.map((call) => harness.outcomes.get(call)?.type)).toEqual(['not-written', 'not-written', 'not-written']);
+  expect(harness.outcomes.get(joining)).toEqual({ type: 'not-written' });
+  harness.commitsAtOnce = true;
+  const outcome = harness.callAndExpectAnswer(offsetsOf);
   expect(outcome).toMatchObject({
     answer: { offsets: new Map([[orders, new Map([[0, expect.objectContaining({ offset: 42 })]])]]) },
   });
 });
 
 test('G10: a deposed coordinator that does not know its successor answers no offset request', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 0, 42);
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 0, 42);
   // All further writes of this coordinator stay in flight.
-  stage.commitsAtOnce = false;
-  const fetch = stage.call(offsetsOf);
-  stage.advance(60_000);
-  expect(stage.outcomes.has(fetch)).toBe(false);
-  stage.step({ type: 'lost-leadership' });
-  expect(stage.outcomes.get(fetch)).toEqual({ type: 'outcome-unknown' });
+  harness.commitsAtOnce = false;
+  const fetch = harness.call(offsetsOf);
+  harness.advance(60_000);
+  expect(harness.outcomes.has(fetch)).toBe(false);
+  harness.step({ type: 'lost-leadership' });
+  expect(harness.outcomes.get(fetch)).toEqual({ type: 'outcome-unknown' });
 });
 
 test('G10: a deposed coordinator stops answering heartbeats shortly after its last write', () => {
-  const stage = new CoordinatorHarness();
-  const { epoch, assigned } = stage.heartbeat('a', 0);
-  stage.commitsAtOnce = false;
-  stage.advance(250);
-  const early = stage.call(heartbeat('a', epoch, { owned: assigned, waitMs: 2_000 }));
-  stage.advance(2_000);
-  expect(stage.outcomes.has(early), 'the heartbeat arrived in time').toBe(true);
-  expect(stage.outcomes.has(stage.call(heartbeat('a', epoch, { owned: assigned })))).toBe(false);
+  const harness = new CoordinatorHarness();
+  const { epoch, assigned } = harness.heartbeat('a', 0);
+  harness.commitsAtOnce = false;
+  harness.advance(250);
+  const early = harness.call(heartbeat('a', epoch, { owned: assigned, waitMs: 2_000 }));
+  harness.advance(2_000);
+  expect(harness.outcomes.has(early), 'the heartbeat arrived in time').toBe(true);
+  expect(harness.outcomes.has(harness.call(heartbeat('a', epoch, { owned: assigned })))).toBe(false);
 });
 
 test('G1: a delayed commit does not overwrite later commits of the member, also at the next coordinator', () => {
-  const stage = new CoordinatorHarness();
-  const { epoch } = stage.heartbeat('a', 0);
+  const harness = new CoordinatorHarness();
+  const { epoch } = harness.heartbeat('a', 0);
   const commit = (number: number, at: number): void => {
     const member = { memberId: memberId('a'), epoch, number };
-    const outcome = stage.callAndExpectAnswer({
+    const outcome = harness.callAndExpectAnswer({
       type: 'commit-offsets',
       groupId: billing,
       member,
@@ -114,12 +114,12 @@ test('G1: a delayed commit does not overwrite later commits of the member, also 
     });
     expect(outcome).toMatchObject({ answer: { outcomes: ['committed'] } });
   };
-  const offsetNow = (): unknown => stage.table.get(billing)?.offsets.get(orders)?.get(0)?.offset;
+  const offsetNow = (): unknown => harness.table.get(billing)?.offsets.get(orders)?.get(0)?.offset;
   commit(1, 10);
   commit(2, 20);
   commit(1, 10);
   expect(offsetNow()).toBe(20);
-  stage.replaceCoordinator();
+  harness.replaceCoordinator();
   commit(1, 10);
   expect(offsetNow()).toBe(20);
   // A consumer may commit a lower offset with a later commit.
@@ -128,140 +128,140 @@ test('G1: a delayed commit does not overwrite later commits of the member, also 
 });
 
 test('a commit without a member requires a group without members', () => {
-  const stage = new CoordinatorHarness();
-  stage.heartbeat('a', 0);
-  expect(stage.outcomes.get(commitWithoutMember(stage, 0, 1))).toMatchObject({
+  const harness = new CoordinatorHarness();
+  harness.heartbeat('a', 0);
+  expect(harness.outcomes.get(commitWithoutMember(harness, 0, 1))).toMatchObject({
     problem: { type: 'group-active', members: 1 },
   });
-  stage.callAndExpectAnswer({ type: 'leave', groupId: billing, memberId: memberId('a') });
-  expect(stage.outcomes.get(commitWithoutMember(stage, 0, 1))).toMatchObject({ type: 'done' });
+  harness.callAndExpectAnswer({ type: 'leave', groupId: billing, memberId: memberId('a') });
+  expect(harness.outcomes.get(commitWithoutMember(harness, 0, 1))).toMatchObject({ type: 'done' });
 });
 
 test('offsets of a group with members are reset only by force, and then all members restart from them', () => {
-  const stage = new CoordinatorHarness();
-  const a = stage.heartbeat('a', 0);
+  const harness = new CoordinatorHarness();
+  const a = harness.heartbeat('a', 0);
   const reset = { type: 'reset-offsets', groupId: billing, offsets: [toCommit(0, 5)] } as const;
-  expect(stage.callAndExpectAnswer({ ...reset, force: false })).toMatchObject({ problem: { type: 'group-active' } });
-  expect(stage.callAndExpectAnswer({ ...reset, force: true })).toMatchObject({
+  expect(harness.callAndExpectAnswer({ ...reset, force: false })).toMatchObject({ problem: { type: 'group-active' } });
+  expect(harness.callAndExpectAnswer({ ...reset, force: true })).toMatchObject({
     answer: { type: 'reset', membersFenced: 1 },
   });
   const byA = { memberId: memberId('a'), epoch: a.epoch };
-  const late = stage.callAndExpectAnswer({
+  const late = harness.callAndExpectAnswer({
     type: 'commit-offsets',
     groupId: billing,
     member: byA,
     offsets: [toCommit(0, 900)],
   });
   expect(late).toMatchObject({ problem: { type: 'unknown-member' } });
-  expect(stage.table.get(billing)?.offsets.get(orders)?.get(0)?.offset).toBe(5);
+  expect(harness.table.get(billing)?.offsets.get(orders)?.get(0)?.offset).toBe(5);
 });
 
 test('G9: offsets expire only while their group is empty, counted from the time when it became empty', () => {
-  const stage = new CoordinatorHarness();
+  const harness = new CoordinatorHarness();
   const weekMs = 7 * 24 * 3_600_000;
-  commitWithoutMember(stage, 0, 42);
-  let a = stage.heartbeat('a', 0);
-  stage.advance(250);
+  commitWithoutMember(harness, 0, 42);
+  let a = harness.heartbeat('a', 0);
+  harness.advance(250);
   for (let week = 0; week < 3; week += 1) {
-    stage.nowMs += weekMs;
-    stage.step({ type: 'tick', offsetRetentionMs: weekMs });
-    a = stage.heartbeat('a', a.epoch, a.assigned);
+    harness.nowMs += weekMs;
+    harness.step({ type: 'tick', offsetRetentionMs: weekMs });
+    a = harness.heartbeat('a', a.epoch, a.assigned);
   }
-  expect(stage.table.get(billing)?.offsets.get(orders)?.get(0)?.offset).toBe(42);
-  stage.callAndExpectAnswer({ type: 'leave', groupId: billing, memberId: memberId('a') });
-  stage.nowMs += weekMs / 2;
-  stage.step({ type: 'tick', offsetRetentionMs: weekMs });
-  expect(stage.table.get(billing)?.offsets.get(orders)?.get(0)?.offset).toBe(42);
-  stage.nowMs += weekMs;
-  stage.step({ type: 'tick', offsetRetentionMs: weekMs });
-  expect(stage.table.get(billing), 'the group is deleted').toBeUndefined();
+  expect(harness.table.get(billing)?.offsets.get(orders)?.get(0)?.offset).toBe(42);
+  harness.callAndExpectAnswer({ type: 'leave', groupId: billing, memberId: memberId('a') });
+  harness.nowMs += weekMs / 2;
+  harness.step({ type: 'tick', offsetRetentionMs: weekMs });
+  expect(harness.table.get(billing)?.offsets.get(orders)?.get(0)?.offset).toBe(42);
+  harness.nowMs += weekMs;
+  harness.step({ type: 'tick', offsetRetentionMs: weekMs });
+  expect(harness.table.get(billing), 'the group is deleted').toBeUndefined();
 });
 
 test('offsets of a deleted topic are removed, but not because of old metadata', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 0, 42);
-  stage.step({ type: 'topics', topics: topicsWith({}) });
-  stage.advance(30_000);
-  expect(stage.table.get(billing)?.offsets.size).toBe(1);
-  stage.advance(40_000);
-  expect(stage.table.get(billing)?.offsets.size).toBe(0);
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 0, 42);
+  harness.step({ type: 'topics', topics: topicsWith({}) });
+  harness.advance(30_000);
+  expect(harness.table.get(billing)?.offsets.size).toBe(1);
+  harness.advance(40_000);
+  expect(harness.table.get(billing)?.offsets.size).toBe(0);
 });
 
 test('offsets are deleted while a group has members, but not for a topic that a member reads', () => {
-  const stage = new CoordinatorHarness();
-  stage.step({ type: 'topics', topics: topicsWith({ orders: 4, returns: 1 }) });
+  const harness = new CoordinatorHarness();
+  harness.step({ type: 'topics', topics: topicsWith({ orders: 4, returns: 1 }) });
   const old = { ...toCommit(0, 7), topicId: returns };
-  stage.callAndExpectAnswer({
+  harness.callAndExpectAnswer({
     type: 'commit-offsets',
     groupId: billing,
     member: undefined,
     offsets: [toCommit(0, 42), old],
   });
-  stage.heartbeat('a', 0);
+  harness.heartbeat('a', 0);
   const remove = (topicId: TopicId): unknown =>
-    stage.callAndExpectAnswer({
+    harness.callAndExpectAnswer({
       type: 'delete-offsets',
       groupId: billing,
       partitions: partitionSetOf([[topicId, 0]]),
     });
   expect(remove(orders)).toMatchObject({ problem: { type: 'topic-subscribed', topic: 'orders' } });
   expect(remove(returns)).toMatchObject({ answer: { type: 'deleted' } });
-  expect([...(stage.table.get(billing)?.offsets.keys() ?? [])]).toEqual([orders]);
+  expect([...(harness.table.get(billing)?.offsets.keys() ?? [])]).toEqual([orders]);
 });
 
 test('a member that reads the offsets must send its current epoch', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 0, 42);
-  const { epoch } = stage.heartbeat('a', 0);
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 0, 42);
+  const { epoch } = harness.heartbeat('a', 0);
   const readAs = (name: string, memberEpoch: number): unknown => {
     const member = { memberId: memberId(name), epoch: groupEpoch(memberEpoch) };
-    return stage.callAndExpectAnswer({ ...offsetsOf, member });
+    return harness.callAndExpectAnswer({ ...offsetsOf, member });
   };
   expect(readAs('a', epoch)).toMatchObject({ answer: { type: 'offsets' } });
   expect(readAs('a', epoch - 1)).toMatchObject({ problem: { type: 'fenced-member-epoch', current: epoch } });
   expect(readAs('b', epoch)).toMatchObject({ problem: { type: 'unknown-member' } });
-  expect(stage.callAndExpectAnswer(offsetsOf), 'without a member').toMatchObject({ answer: { type: 'offsets' } });
+  expect(harness.callAndExpectAnswer(offsetsOf), 'without a member').toMatchObject({ answer: { type: 'offsets' } });
 });
 
 test('a group is deleted completely, and only without members', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 0, 42);
-  stage.heartbeat('a', 0);
-  expect(stage.callAndExpectAnswer({ type: 'delete-group', groupId: billing })).toMatchObject({
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 0, 42);
+  harness.heartbeat('a', 0);
+  expect(harness.callAndExpectAnswer({ type: 'delete-group', groupId: billing })).toMatchObject({
     problem: { type: 'group-active' },
   });
-  stage.callAndExpectAnswer({ type: 'leave', groupId: billing, memberId: memberId('a') });
+  harness.callAndExpectAnswer({ type: 'leave', groupId: billing, memberId: memberId('a') });
   expect(
-    stage.callAndExpectAnswer({ type: 'delete-offsets', groupId: billing, partitions: partitions(0, 3) }),
+    harness.callAndExpectAnswer({ type: 'delete-offsets', groupId: billing, partitions: partitions(0, 3) }),
   ).toMatchObject({
     answer: { type: 'deleted' },
   });
-  expect(stage.table.get(billing)?.offsets.size).toBe(0);
-  stage.callAndExpectAnswer({ type: 'delete-group', groupId: billing });
-  expect(stage.table.groups.size).toBe(0);
-  expect(stage.callAndExpectAnswer({ type: 'delete-group', groupId: billing })).toMatchObject({
+  expect(harness.table.get(billing)?.offsets.size).toBe(0);
+  harness.callAndExpectAnswer({ type: 'delete-group', groupId: billing });
+  expect(harness.table.groups.size).toBe(0);
+  expect(harness.callAndExpectAnswer({ type: 'delete-group', groupId: billing })).toMatchObject({
     problem: { type: 'group-not-found' },
   });
 });
 
 test('a request over a limit gets an error that names the limit, and changes nothing', () => {
-  const stage = new CoordinatorHarness();
+  const harness = new CoordinatorHarness();
   const long = { ...toCommit(0, 1), note: 'x'.repeat(5_000) };
   expect(
-    stage.callAndExpectAnswer({ type: 'commit-offsets', groupId: billing, member: undefined, offsets: [long] }),
+    harness.callAndExpectAnswer({ type: 'commit-offsets', groupId: billing, member: undefined, offsets: [long] }),
   ).toMatchObject({
     problem: { type: 'limit-reached', limit: 'noteLengthMax' },
   });
-  expect(stage.log).toEqual([]);
+  expect(harness.log).toEqual([]);
 });
 
 test('groups are filtered by their state', () => {
-  const stage = new CoordinatorHarness();
-  commitWithoutMember(stage, 0, 1);
-  stage.heartbeat('a', 0, partitions(), { groupId: groupId('stable') });
-  stage.heartbeat('a', 0, partitions(), { groupId: groupId('moving') });
-  stage.heartbeat('b', 0, partitions(), { groupId: groupId('moving') });
-  const outcome = stage.callAndExpectAnswer({ type: 'list-groups' });
+  const harness = new CoordinatorHarness();
+  commitWithoutMember(harness, 0, 1);
+  harness.heartbeat('a', 0, partitions(), { groupId: groupId('stable') });
+  harness.heartbeat('a', 0, partitions(), { groupId: groupId('moving') });
+  harness.heartbeat('b', 0, partitions(), { groupId: groupId('moving') });
+  const outcome = harness.callAndExpectAnswer({ type: 'list-groups' });
   const groups = outcome.type === 'done' && outcome.answer.type === 'groups' ? outcome.answer.groups : [];
   expect(groups.map(({ groupId: id, state }) => [id, state])).toEqual([
     ['billing', 'empty'],
@@ -271,12 +271,12 @@ test('groups are filtered by their state', () => {
 });
 
 test('one write has one record for each key, even if the key changed several times', () => {
-  const stage = new CoordinatorHarness();
-  stage.commitsAtOnce = false;
-  commitWithoutMember(stage, 3, 1);
-  for (let at = 0; at < 100; at += 1) commitWithoutMember(stage, 0, at);
-  stage.commitWrite();
-  const records: readonly GroupRecord[] = stage.writing ?? [];
+  const harness = new CoordinatorHarness();
+  harness.commitsAtOnce = false;
+  commitWithoutMember(harness, 3, 1);
+  for (let at = 0; at < 100; at += 1) commitWithoutMember(harness, 0, at);
+  harness.commitWrite();
+  const records: readonly GroupRecord[] = harness.writing ?? [];
   expect(records).toHaveLength(1);
   expect(records[0]).toMatchObject({ type: 'offset', value: { offset: 99 } });
 });

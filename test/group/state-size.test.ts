@@ -45,9 +45,9 @@ class SmallCoordinator extends CoordinatorHarness {
 }
 
 test('a full coordinator rejects new groups, members and offsets until a group is deleted', () => {
-  const stage = new SmallCoordinator(100_000);
-  stage.fill();
-  stage.replaceCoordinator();
+  const harness = new SmallCoordinator(100_000);
+  harness.fill();
+  harness.replaceCoordinator();
   const growing: readonly GroupCommand[] = [
     commit([noted(1, 0)]),
     commit([noted(0, 4_001)]),
@@ -56,59 +56,59 @@ test('a full coordinator rejects new groups, members and offsets until a group i
     join('a'),
     joinRequest('a'),
   ];
-  for (const command of growing) expect(stage.send(command)).toBe('newStateBytesMax');
-  expect(stage.commitInTransaction(billing)).toBe('newStateBytesMax');
-  expect(stage.send({ type: 'delete-group', groupId: other })).toBe('done');
-  expect(stage.send(join('a'))).toBe('done');
+  for (const command of growing) expect(harness.send(command)).toBe('newStateBytesMax');
+  expect(harness.commitInTransaction(billing)).toBe('newStateBytesMax');
+  expect(harness.send({ type: 'delete-group', groupId: other })).toBe('done');
+  expect(harness.send(join('a'))).toBe('done');
 });
 
 test('a member of a full coordinator can send heartbeats, replace its offsets, join again and leave', () => {
-  const stage = new SmallCoordinator(8_000);
+  const harness = new SmallCoordinator(8_000);
   const member = { memberId: memberId('a'), epoch: groupEpoch(1) };
   const commitOfMember = { ...commit([noted(0, 10)], billing), member };
-  expect([stage.send(join('a')), stage.send(commitOfMember)]).toEqual(['done', 'done']);
-  stage.fill();
-  expect(stage.send(heartbeat('a', 1, { spec: spec() }))).toBe('done');
-  expect(stage.send(commitOfMember)).toBe('done');
-  expect(stage.send(heartbeat('a', 1, { spec: spec({ topics: ['*'] }) }))).toBe('stateBytesMax');
-  expect(stage.send(join('a', ['orders', 'events']))).toBe('stateBytesMax');
-  expect(stage.commitInTransaction()).toBe('stateBytesMax');
-  expect(stage.send(join('a'))).toBe('done');
-  expect(stage.send({ type: 'leave', groupId: billing, memberId: member.memberId })).toBe('done');
+  expect([harness.send(join('a')), harness.send(commitOfMember)]).toEqual(['done', 'done']);
+  harness.fill();
+  expect(harness.send(heartbeat('a', 1, { spec: spec() }))).toBe('done');
+  expect(harness.send(commitOfMember)).toBe('done');
+  expect(harness.send(heartbeat('a', 1, { spec: spec({ topics: ['*'] }) }))).toBe('stateBytesMax');
+  expect(harness.send(join('a', ['orders', 'events']))).toBe('stateBytesMax');
+  expect(harness.commitInTransaction()).toBe('stateBytesMax');
+  expect(harness.send(join('a'))).toBe('done');
+  expect(harness.send({ type: 'leave', groupId: billing, memberId: member.memberId })).toBe('done');
 });
 
 test('existing groups can use the reserve for subscriptions and transactions', () => {
-  const stage = new SmallCoordinator(100_000);
-  stage.send(join('a'));
-  stage.fill();
-  expect(stage.send(heartbeat('a', 1, { spec: spec({ topics: ['*'] }) }))).toBe('done');
-  expect(stage.commitInTransaction()).toBe('done');
+  const harness = new SmallCoordinator(100_000);
+  harness.send(join('a'));
+  harness.fill();
+  expect(harness.send(heartbeat('a', 1, { spec: spec({ topics: ['*'] }) }))).toBe('done');
+  expect(harness.commitInTransaction()).toBe('done');
 });
 
 test.each([
   [100_000, 'done'],
   [8_000, 'stateBytesMax'],
 ])('with a limit of %i bytes, the rebalance of a classic group has the result %s', (stateBytesMax, result) => {
-  const stage = new SmallCoordinator(stateBytesMax);
-  const joined = stage.callAndExpectAnswer(joinRequest('a'));
+  const harness = new SmallCoordinator(stateBytesMax);
+  const joined = harness.callAndExpectAnswer(joinRequest('a'));
   if (joined.type !== 'done' || joined.answer.type !== 'classic-generation') throw new Error(joined.type);
   const { memberId: id, generation } = joined.answer;
-  stage.fill();
-  expect(stage.send(joinRequest('a', { memberId: id }))).toBe('done');
+  harness.fill();
+  expect(harness.send(joinRequest('a', { memberId: id }))).toBe('done');
   const sync = { type: 'sync-classic', groupId: billing, memberId: id, generation, instanceId: undefined } as const;
   const ownedAssignments = new Map([[id, new Uint8Array(100)]]);
-  expect(stage.send({ ...sync, protocolType: undefined, protocol: undefined, ownedAssignments })).toBe(result);
+  expect(harness.send({ ...sync, protocolType: undefined, protocol: undefined, ownedAssignments })).toBe(result);
   const protocols = [{ name: 'range', ownedMetadata: new Uint8Array(1_000) }];
-  expect(stage.send(joinRequest('a', { memberId: id, protocols }))).toBe(result);
+  expect(harness.send(joinRequest('a', { memberId: id, protocols }))).toBe(result);
 });
 
 test('the size of the table returns to zero when all changes are reverted', () => {
-  const stage = new SmallCoordinator(100_000);
-  stage.send(join('a'));
-  stage.fill();
-  stage.commitInTransaction();
+  const harness = new SmallCoordinator(100_000);
+  harness.send(join('a'));
+  harness.fill();
+  harness.commitInTransaction();
   const edit = new GroupEdit(new GroupTable());
-  for (const record of stage.log.flat()) edit.put(record);
+  for (const record of harness.log.flat()) edit.put(record);
   expect(edit.table.sizeBytes).toBeGreaterThan(8_000);
   edit.rollBack();
   expect(edit.table.sizeBytes).toBe(0);

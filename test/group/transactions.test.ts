@@ -50,52 +50,52 @@ class TransactionHarness extends CoordinatorHarness {
 const committed = { type: 'done', answer: { type: 'committed', outcomes: ['committed'] } };
 
 test('T1: offsets of a transaction take effect only when the transaction is committed', () => {
-  const stage = new TransactionHarness();
-  expect(stage.send(5, 1)).toEqual(committed);
-  expect(stage.send(6, 1)).toEqual(committed);
-  expect(stage.offset).toEqual([undefined, true]);
-  stage.replaceCoordinator();
-  stage.end(1, 'commit');
-  expect(stage.offset).toEqual([6, false]);
-  stage.send(9, 2);
-  stage.end(2, 'abort');
-  expect(stage.offset).toEqual([6, false]);
+  const harness = new TransactionHarness();
+  expect(harness.send(5, 1)).toEqual(committed);
+  expect(harness.send(6, 1)).toEqual(committed);
+  expect(harness.offset).toEqual([undefined, true]);
+  harness.replaceCoordinator();
+  harness.end(1, 'commit');
+  expect(harness.offset).toEqual([6, false]);
+  harness.send(9, 2);
+  harness.end(2, 'abort');
+  expect(harness.offset).toEqual([6, false]);
 });
 
 test('T4: a late request does not end a later transaction of the same producer', () => {
-  const stage = new TransactionHarness();
-  stage.send(5, 1);
-  stage.end(1, 'abort');
-  stage.send(6, 2);
-  expect(stage.end(1, 'commit')).toMatchObject({ type: 'done' });
-  expect(stage.offset).toEqual([undefined, true]);
-  stage.end(2, 'commit');
-  expect(stage.offset).toEqual([6, false]);
+  const harness = new TransactionHarness();
+  harness.send(5, 1);
+  harness.end(1, 'abort');
+  harness.send(6, 2);
+  expect(harness.end(1, 'commit')).toMatchObject({ type: 'done' });
+  expect(harness.offset).toEqual([undefined, true]);
+  harness.end(2, 'commit');
+  expect(harness.offset).toEqual([6, false]);
 });
 
 test('T5: a verification is no longer valid when a transaction of the producer has ended', () => {
-  const stage = new TransactionHarness();
+  const harness = new TransactionHarness();
   const command = { groupId: billing, member: undefined, offsets: [toCommit(0, 5)], ...producer } as const;
   const send = (verification?: number): number | undefined => {
     const verified = verification === undefined ? undefined : { verification, transaction: 1 };
-    const outcome = stage.callAndExpectAnswer({ type: 'commit-in-transaction', ...command, verified });
+    const outcome = harness.callAndExpectAnswer({ type: 'commit-in-transaction', ...command, verified });
     const problem = outcome.type === 'refused' ? outcome.problem : undefined;
     return problem?.type === 'unverified-transaction' ? problem.verification : undefined;
   };
   const verification = send();
-  stage.end(1, 'commit');
+  harness.end(1, 'commit');
   expect(send(verification)).toBeGreaterThan(verification ?? Infinity);
-  expect(stage.offset).toEqual([undefined, false]);
+  expect(harness.offset).toEqual([undefined, false]);
 });
 
 test('a later commit outside of the transaction replaces its offset', () => {
-  const stage = new TransactionHarness();
-  stage.send(5, 1);
+  const harness = new TransactionHarness();
+  harness.send(5, 1);
   const command = { type: 'commit-offsets', groupId: billing, member: undefined, offsets: [toCommit(0, 8)] } as const;
-  expect(stage.callAndExpectAnswer(command)).toEqual(committed);
-  expect(stage.offset).toEqual([8, false]);
-  stage.end(1, 'commit');
-  expect(stage.offset).toEqual([8, false]);
+  expect(harness.callAndExpectAnswer(command)).toEqual(committed);
+  expect(harness.offset).toEqual([8, false]);
+  harness.end(1, 'commit');
+  expect(harness.offset).toEqual([8, false]);
 });
 
 const laterOffsets = [0, 1, 2].map((partition) => toCommit(partition, 8));
@@ -105,12 +105,12 @@ test.each([
   { type: 'reset-offsets', groupId: billing, force: false, offsets: laterOffsets },
   { type: 'delete-offsets', groupId: billing, partitions: new Map([[orders, new Set([0, 1, 2])]]) },
 ] as const)('$type changes each open transaction only once for all partitions', (command) => {
-  const stage = new TransactionHarness({ topics: topicsWith({ orders: 4 }) });
+  const harness = new TransactionHarness({ topics: topicsWith({ orders: 4 }) });
   const offsets = [0, 1, 2, 3].map((partition) => toCommit(partition, 5));
-  for (const id of [7, 8]) stage.send(5, 1, { producerId: producerId(id), offsets });
+  for (const id of [7, 8]) harness.send(5, 1, { producerId: producerId(id), offsets });
   const put = vi.spyOn(GroupEdit.prototype, 'put');
   onTestFinished(() => put.mockRestore());
-  expect(stage.callAndExpectAnswer(command)).toMatchObject({ type: 'done' });
+  expect(harness.callAndExpectAnswer(command)).toMatchObject({ type: 'done' });
   const pendingPartitions = put.mock.calls.flatMap(([record]) =>
     record.type === 'transaction' ? [[...(record.value?.offsets.get(orders)?.keys() ?? [])]] : [],
   );
@@ -118,18 +118,18 @@ test.each([
 });
 
 test('a deleted group forgets the offsets of open transactions', () => {
-  const stage = new TransactionHarness();
-  stage.send(5, 1);
-  expect(stage.callAndExpectAnswer({ type: 'delete-group', groupId: billing })).toMatchObject({ type: 'done' });
-  stage.end(1, 'commit');
-  expect(stage.offset).toEqual([undefined, false]);
+  const harness = new TransactionHarness();
+  harness.send(5, 1);
+  expect(harness.callAndExpectAnswer({ type: 'delete-group', groupId: billing })).toMatchObject({ type: 'done' });
+  harness.end(1, 'commit');
+  expect(harness.offset).toEqual([undefined, false]);
 });
 
 test('a transaction cannot contain more offsets than one record can', () => {
   const limits = { ...groupLimits, transactionBytesMax: 100 };
-  const stage = new TransactionHarness({ topics: topicsWith({ orders: 4 }), limits });
-  expect(stage.send(5, 1)).toEqual(committed);
+  const harness = new TransactionHarness({ topics: topicsWith({ orders: 4 }), limits });
+  expect(harness.send(5, 1)).toEqual(committed);
   const problem = { type: 'limit-reached', limit: 'transactionBytesMax' };
-  expect(stage.send(5, 1, { offsets: [toCommit(1, 5)] })).toMatchObject({ problem });
-  expect(stage.send(6, 1)).toEqual(committed);
+  expect(harness.send(5, 1, { offsets: [toCommit(1, 5)] })).toMatchObject({ problem });
+  expect(harness.send(6, 1)).toEqual(committed);
 });

@@ -76,21 +76,21 @@ const credential: ScramCredential = {
   serverKey: new Uint8Array(32),
 };
 
-function stageAt(level: number): DecisionHarness {
-  const stage = new DecisionHarness();
-  stage.replay([{ type: 'feature-level-set', name: 'metadata', level }]);
-  return stage;
+function harnessAt(level: number): DecisionHarness {
+  const harness = new DecisionHarness();
+  harness.replay([{ type: 'feature-level-set', name: 'metadata', level }]);
+  return harness;
 }
 
 describe('commands for ACLs and passwords', () => {
   test('ACLs are added and removed, and a repeated command changes nothing', () => {
-    const stage = stageAt(6);
+    const harness = harnessAt(6);
     const orders = 'allow alice read topic orders';
-    expect(stage.request(update([orders, 'deny * all cluster *']))).toEqual({ type: 'access-updated' });
-    expect([...stage.image.acls.values()]).toHaveLength(2);
-    expect(stage.decide(update([orders]))).toMatchObject({ ok: true, value: { records: [] } });
-    stage.request(update([], [orders]));
-    expect([...stage.image.acls.values()]).toEqual([aclOf('deny * all cluster *')]);
+    expect(harness.request(update([orders, 'deny * all cluster *']))).toEqual({ type: 'access-updated' });
+    expect([...harness.image.acls.values()]).toHaveLength(2);
+    expect(harness.decide(update([orders]))).toMatchObject({ ok: true, value: { records: [] } });
+    harness.request(update([], [orders]));
+    expect([...harness.image.acls.values()]).toEqual([aclOf('deny * all cluster *')]);
   });
 
   test.each([
@@ -99,15 +99,15 @@ describe('commands for ACLs and passwords', () => {
     'allow alice read topic **',
     'allow alice alter cluster kafka',
   ])('the ACL %s is not valid', (written) => {
-    expect(stageAt(6).request(update([written]))).toMatchObject({ type: 'invalid', field: 'added' });
+    expect(harnessAt(6).request(update([written]))).toMatchObject({ type: 'invalid', field: 'added' });
   });
 
   test('M18: neither ACLs nor passwords are written below level 6 of the feature metadata', () => {
-    const stage = stageAt(5);
+    const harness = harnessAt(5);
     const refusal = { type: 'feature-level-too-low', name: 'metadata', level: 6, current: 5 };
-    expect(stage.request(update(['allow alice read topic orders']))).toEqual(refusal);
+    expect(harness.request(update(['allow alice read topic orders']))).toEqual(refusal);
     const command = { type: 'update-credentials', credentials: [credential], removed: [] } as const;
-    expect(stage.request(command)).toEqual(refusal);
+    expect(harness.request(command)).toEqual(refusal);
   });
 
   test('M18: quotas for requests and connections are written only from level 9 of the feature metadata on', () => {
@@ -116,35 +116,35 @@ describe('commands for ACLs and passwords', () => {
     for (const limit of limits) {
       const command = { type: 'set-quota', quota: { ...quota, ...limit } } as const;
       const refusal = { type: 'feature-level-too-low', name: 'metadata', level: 9, current: 6 };
-      expect(stageAt(6).request(command)).toEqual(refusal);
-      const stage = stageAt(9);
-      stage.request(command);
-      expect([...stage.image.quotas.values()]).toEqual([command.quota]);
+      expect(harnessAt(6).request(command)).toEqual(refusal);
+      const harness = harnessAt(9);
+      harness.request(command);
+      expect([...harness.image.quotas.values()]).toEqual([command.quota]);
     }
-    expect(stageAt(9).request({ type: 'set-quota', quota: { ...quota, connectionsMax: 0 } })).toMatchObject({
+    expect(harnessAt(9).request({ type: 'set-quota', quota: { ...quota, connectionsMax: 0 } })).toMatchObject({
       type: 'invalid',
       field: 'quota',
     });
   });
 
   test('a password is replaced and removed', () => {
-    const stage = stageAt(6);
-    stage.request({ type: 'update-credentials', credentials: [credential], removed: [] });
+    const harness = harnessAt(6);
+    harness.request({ type: 'update-credentials', credentials: [credential], removed: [] });
     const newer = { ...credential, iterations: 8192 };
-    stage.request({ type: 'update-credentials', credentials: [newer], removed: [] });
-    expect([...stage.image.credentials.values()]).toEqual([newer]);
-    stage.request({ type: 'update-credentials', credentials: [], removed: [credential] });
-    expect(stage.image.credentials.size).toBe(0);
+    harness.request({ type: 'update-credentials', credentials: [newer], removed: [] });
+    expect([...harness.image.credentials.values()]).toEqual([newer]);
+    harness.request({ type: 'update-credentials', credentials: [], removed: [credential] });
+    expect(harness.image.credentials.size).toBe(0);
   });
 
   test('a quota without limits deletes the quota of the user', () => {
-    const stage = stageAt(6);
+    const harness = harnessAt(6);
     const quota = { user: 'alice', produceBytesPerSecond: 4096, fetchBytesPerSecond: undefined };
-    stage.request({ type: 'set-quota', quota });
-    expect([...stage.image.quotas.values()]).toEqual([quota]);
-    stage.request({ type: 'set-quota', quota: { ...quota, produceBytesPerSecond: undefined } });
-    expect(stage.image.quotas.size).toBe(0);
-    expect(stage.request({ type: 'set-quota', quota: { ...quota, produceBytesPerSecond: 1 } })).toMatchObject({
+    harness.request({ type: 'set-quota', quota });
+    expect([...harness.image.quotas.values()]).toEqual([quota]);
+    harness.request({ type: 'set-quota', quota: { ...quota, produceBytesPerSecond: undefined } });
+    expect(harness.image.quotas.size).toBe(0);
+    expect(harness.request({ type: 'set-quota', quota: { ...quota, produceBytesPerSecond: 1 } })).toMatchObject({
       type: 'invalid',
       field: 'quota',
     });
@@ -153,21 +153,21 @@ describe('commands for ACLs and passwords', () => {
   test('quotas that a record cannot contain are rejected', () => {
     for (const produceBytesPerSecond of [2 ** 53, Number.NaN, Infinity]) {
       const quota = { user: 'alice', produceBytesPerSecond, fetchBytesPerSecond: undefined };
-      expect(stageAt(6).request({ type: 'set-quota', quota })).toMatchObject({ type: 'invalid', field: 'quota' });
+      expect(harnessAt(6).request({ type: 'set-quota', quota })).toMatchObject({ type: 'invalid', field: 'quota' });
     }
   });
 
   test('a command cannot remove more passwords than a cluster can have', () => {
     const removed = Array.from({ length: 10_001 }, () => credential);
     const refusal = { type: 'limit-reached', limit: 'credentialsMax' };
-    expect(stageAt(6).request({ type: 'update-credentials', credentials: [], removed })).toMatchObject(refusal);
+    expect(harnessAt(6).request({ type: 'update-credentials', credentials: [], removed })).toMatchObject(refusal);
   });
 
   test('password hashes with few iterations or of a wrong length are rejected', () => {
-    const stage = stageAt(6);
+    const harness = harnessAt(6);
     for (const invalid of [{ iterations: 1 }, { storedKey: new Uint8Array(31) }, { salt: new Uint8Array(0) }])
       expect(
-        stage.request({ type: 'update-credentials', credentials: [{ ...credential, ...invalid }], removed: [] }),
+        harness.request({ type: 'update-credentials', credentials: [{ ...credential, ...invalid }], removed: [] }),
       ).toMatchObject({ type: 'invalid' });
   });
 });

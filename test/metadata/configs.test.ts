@@ -42,45 +42,45 @@ describe('the configs of a group', () => {
     return { type: 'update-configs', resource, configs: [{ name: configName, value }], validateOnly: false } as const;
   };
 
-  function stageAt(level: number): DecisionHarness {
-    const stage = new DecisionHarness();
-    stage.replay([{ type: 'feature-level-set', name: 'metadata', level }]);
-    return stage;
+  function harnessAt(level: number): DecisionHarness {
+    const harness = new DecisionHarness();
+    harness.replay([{ type: 'feature-level-set', name: 'metadata', level }]);
+    return harness;
   }
 
   test('override the configs of the cluster, also after the metadata is restored from a snapshot', () => {
-    const stage = stageAt(groupConfigsLevel);
-    const valueOf = (group: string, image = stage.image) =>
+    const harness = harnessAt(groupConfigsLevel);
+    const valueOf = (group: string, image = harness.image) =>
       configValue(image, { scope: 'group', groupId: groupId(group) }, name);
-    stage.request({ ...set('orders', '50000'), resource: { scope: 'cluster' } });
-    expect(stage.request(set('orders/eu', '60000'))).toEqual({ type: 'configs-updated' });
+    harness.request({ ...set('orders', '50000'), resource: { scope: 'cluster' } });
+    expect(harness.request(set('orders/eu', '60000'))).toEqual({ type: 'configs-updated' });
     expect([valueOf('orders/eu'), valueOf('orders')]).toEqual(['60000', '50000']);
-    expect(valueOf('orders/eu', imageOf(snapshotOf(stage.image)))).toBe('60000');
-    stage.request(set('orders/eu', undefined));
+    expect(valueOf('orders/eu', imageOf(snapshotOf(harness.image)))).toBe('60000');
+    harness.request(set('orders/eu', undefined));
     expect(valueOf('orders/eu')).toBe('50000');
-    expect(groupsWithConfigs(stage.image)).toEqual([]);
+    expect(groupsWithConfigs(harness.image)).toEqual([]);
   });
 
   test('M18: are written only from level 10 of the feature metadata on', () => {
     const refusal = { type: 'feature-level-too-low', name: 'metadata', level: 10, current: 9 };
-    expect(stageAt(9).request(set('orders', '60000'))).toEqual(refusal);
+    expect(harnessAt(9).request(set('orders', '60000'))).toEqual(refusal);
   });
 
   test('are limited to configs of groups, and to a number of groups', () => {
-    const stage = stageAt(groupConfigsLevel);
-    expect(stage.request(set('orders', '1', 'retention.ms'))).toMatchObject({ type: 'config-not-settable' });
+    const harness = harnessAt(groupConfigsLevel);
+    expect(harness.request(set('orders', '1', 'retention.ms'))).toMatchObject({ type: 'config-not-settable' });
     const max = metadataLimits.groupsWithConfigsMax;
-    stage.replay(
+    harness.replay(
       Array.from({ length: max }, (_, at) => {
         const resource = { scope: 'group', groupId: groupId(`group-${at}`) } as const;
         return { type: 'config-set', resource, name, value: '60000' } as const;
       }),
     );
-    expect(stage.request(set('orders', '60000'))).toEqual({
+    expect(harness.request(set('orders', '60000'))).toEqual({
       type: 'limit-reached',
       limit: 'groupsWithConfigsMax',
       max,
     });
-    expect(stage.request(set('group-1', '50000'))).toEqual({ type: 'configs-updated' });
+    expect(harness.request(set('group-1', '50000'))).toEqual({ type: 'configs-updated' });
   });
 });

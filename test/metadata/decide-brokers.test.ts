@@ -5,45 +5,45 @@ import { brokers, idOf } from './image-fixture.ts';
 
 /** Topic `a` has replicas on brokers 1, 2 and 3, and leader 1. Topic `alone` is on broker 1. */
 function threeBrokersWithTopics(): DecisionHarness {
-  const stage = new DecisionHarness();
-  for (const number of [1, 2, 3]) stage.registerAndUnfence(number);
-  stage.request(createTopic('a', { assignments: [brokers(1, 2, 3)] }));
-  stage.request(createTopic('alone', { assignments: [brokers(1)] }));
-  return stage;
+  const harness = new DecisionHarness();
+  for (const number of [1, 2, 3]) harness.registerAndUnfence(number);
+  harness.request(createTopic('a', { assignments: [brokers(1, 2, 3)] }));
+  harness.request(createTopic('alone', { assignments: [brokers(1)] }));
+  return harness;
 }
 
 describe('a broker that registers', () => {
   test('is fenced, with the epoch of its registration entry, until it is unfenced', () => {
-    const stage = new DecisionHarness();
-    expect(stage.request(registerBroker(1))).toMatchObject({ type: 'broker-registered', brokerId: 1 });
-    expect(stage.broker(1)).toMatchObject({ state: 'fenced', brokerEpoch: stage.image.revision });
-    stage.unfence(1);
-    expect(stage.broker(1).state).toBe('active');
+    const harness = new DecisionHarness();
+    expect(harness.request(registerBroker(1))).toMatchObject({ type: 'broker-registered', brokerId: 1 });
+    expect(harness.broker(1)).toMatchObject({ state: 'fenced', brokerEpoch: harness.image.revision });
+    harness.unfence(1);
+    expect(harness.broker(1).state).toBe('active');
   });
 
   test('twice with one incarnation id is registered once', () => {
-    const stage = new DecisionHarness();
-    stage.registerAndUnfence(1);
-    expect(stage.decide(registerBroker(1))).toMatchObject({ ok: true, value: { records: [] } });
+    const harness = new DecisionHarness();
+    harness.registerAndUnfence(1);
+    expect(harness.decide(registerBroker(1))).toMatchObject({ ok: true, value: { records: [] } });
   });
 
   test('with the id of a live broker is rejected until that broker times out', () => {
-    const stage = new DecisionHarness();
-    stage.registerAndUnfence(1);
-    stage.sessions.add(brokerId(1));
-    expect(stage.request(registerBroker(1, 2))).toMatchObject({ type: 'broker-id-in-use', incarnation: idOf(1001) });
-    stage.sessions.clear();
-    expect(stage.request(registerBroker(1, 2))).toMatchObject({ type: 'broker-registered', incarnation: idOf(1002) });
+    const harness = new DecisionHarness();
+    harness.registerAndUnfence(1);
+    harness.sessions.add(brokerId(1));
+    expect(harness.request(registerBroker(1, 2))).toMatchObject({ type: 'broker-id-in-use', incarnation: idOf(1001) });
+    harness.sessions.clear();
+    expect(harness.request(registerBroker(1, 2))).toMatchObject({ type: 'broker-registered', incarnation: idOf(1002) });
   });
 
   test('M3: never leads with the epoch of its earlier registration, even as the only in-sync replica', () => {
-    const stage = threeBrokersWithTopics();
-    stage.request(registerBroker(1, 2));
-    expect(stage.partition('alone')).toMatchObject({ leader: undefined, leaderEpoch: 1, inSync: [1] });
-    expect(stage.partition('a')).toMatchObject({ leader: 2, leaderEpoch: 1, inSync: [2, 3] });
-    stage.unfence(1);
-    expect(stage.partition('alone')).toMatchObject({ leader: 1, leaderEpoch: 2 });
-    expect(stage.partition('a')).toMatchObject({ leader: 2, leaderEpoch: 1 });
+    const harness = threeBrokersWithTopics();
+    harness.request(registerBroker(1, 2));
+    expect(harness.partition('alone')).toMatchObject({ leader: undefined, leaderEpoch: 1, inSync: [1] });
+    expect(harness.partition('a')).toMatchObject({ leader: 2, leaderEpoch: 1, inSync: [2, 3] });
+    harness.unfence(1);
+    expect(harness.partition('alone')).toMatchObject({ leader: 1, leaderEpoch: 2 });
+    expect(harness.partition('a')).toMatchObject({ leader: 2, leaderEpoch: 1 });
   });
 
   test('from another cluster is rejected with both cluster ids', () => {
@@ -56,11 +56,11 @@ describe('a broker that registers', () => {
   });
 
   test('with a release too old for an active feature is rejected', () => {
-    const stage = new DecisionHarness();
-    stage.replay([{ type: 'feature-level-set', name: 'metadata', level: 1 }]);
+    const harness = new DecisionHarness();
+    harness.replay([{ type: 'feature-level-set', name: 'metadata', level: 1 }]);
     const problem = { type: 'unsupported-feature-level', name: 'metadata', level: 1, levelMax: 0, brokerId: 1 };
-    expect(stage.request(registerBroker(1, 1, { features: [] }))).toMatchObject(problem);
-    expect(stage.request(registerBroker(1))).toMatchObject({ type: 'broker-registered' });
+    expect(harness.request(registerBroker(1, 1, { features: [] }))).toMatchObject(problem);
+    expect(harness.request(registerBroker(1))).toMatchObject({ type: 'broker-registered' });
   });
 
   test.each([
@@ -75,29 +75,29 @@ describe('a broker that registers', () => {
 
 describe('a fenced broker', () => {
   test('M7: leads no partition; an in-sync replica takes over, or the partition has no leader', () => {
-    const stage = threeBrokersWithTopics();
-    stage.fence(1);
-    expect(stage.partition('a')).toMatchObject({ leader: 2, leaderEpoch: 1, inSync: [2, 3] });
-    expect(stage.partition('alone')).toMatchObject({ leader: undefined, leaderEpoch: 1, inSync: [1] });
-    expect(stage.broker(1)).toMatchObject({ leaderCount: 0, replicaCount: 2 });
+    const harness = threeBrokersWithTopics();
+    harness.fence(1);
+    expect(harness.partition('a')).toMatchObject({ leader: 2, leaderEpoch: 1, inSync: [2, 3] });
+    expect(harness.partition('alone')).toMatchObject({ leader: undefined, leaderEpoch: 1, inSync: [1] });
+    expect(harness.broker(1)).toMatchObject({ leaderCount: 0, replicaCount: 2 });
   });
 
   test('M4: leaves the in-sync replicas unless it is the last one', () => {
-    const stage = threeBrokersWithTopics();
-    for (const number of [1, 3, 2]) stage.fence(number);
-    expect(stage.partition('a')).toMatchObject({ leader: undefined, inSync: [2] });
-    stage.unfence(1);
-    expect(stage.partition('a')).toMatchObject({ leader: undefined, inSync: [2] });
-    stage.unfence(2);
-    expect(stage.partition('a')).toMatchObject({ leader: 2, inSync: [2] });
+    const harness = threeBrokersWithTopics();
+    for (const number of [1, 3, 2]) harness.fence(number);
+    expect(harness.partition('a')).toMatchObject({ leader: undefined, inSync: [2] });
+    harness.unfence(1);
+    expect(harness.partition('a')).toMatchObject({ leader: undefined, inSync: [2] });
+    harness.unfence(2);
+    expect(harness.partition('a')).toMatchObject({ leader: 2, inSync: [2] });
   });
 
   test('gets no new partitions', () => {
-    const stage = threeBrokersWithTopics();
-    stage.fence(1);
-    stage.request(createTopic('b', { partitionCount: 6, replicationFactor: 2 }));
+    const harness = threeBrokersWithTopics();
+    harness.fence(1);
+    harness.request(createTopic('b', { partitionCount: 6, replicationFactor: 2 }));
     for (let partition = 0; partition < 6; partition += 1)
-      expect(new Set(stage.partition('b', partition).inSync)).toEqual(new Set([2, 3]));
+      expect(new Set(harness.partition('b', partition).inSync)).toEqual(new Set([2, 3]));
   });
 });
 
@@ -112,87 +112,90 @@ describe('M17: a broker whose disk was replaced', () => {
   } as const;
 
   test('is not elected although it was the last in-sync replica; the eligible replica is elected', () => {
-    const stage = threeBrokersWithTopics();
-    for (const number of [2, 1, 3]) stage.fence(number);
-    expect(stage.partition('a')).toMatchObject({ leader: undefined, inSync: [3], eligible: [1] });
-    stage.registerAndUnfence(3, 2, newDisk);
-    expect(stage.partition('a')).toMatchObject({ leader: undefined, eligible: [1] });
-    stage.unfence(1);
-    expect(stage.partition('a')).toMatchObject({ leader: 1, inSync: [1], eligible: [] });
+    const harness = threeBrokersWithTopics();
+    for (const number of [2, 1, 3]) harness.fence(number);
+    expect(harness.partition('a')).toMatchObject({ leader: undefined, inSync: [3], eligible: [1] });
+    harness.registerAndUnfence(3, 2, newDisk);
+    expect(harness.partition('a')).toMatchObject({ leader: undefined, eligible: [1] });
+    harness.unfence(1);
+    expect(harness.partition('a')).toMatchObject({ leader: 1, inSync: [1], eligible: [] });
   });
 
   test('is no longer an eligible replica', () => {
-    const stage = threeBrokersWithTopics();
-    for (const number of [2, 3]) stage.fence(number);
-    expect(stage.partition('a')).toMatchObject({ leader: 1, inSync: [1], eligible: [3] });
-    stage.registerAndUnfence(3, 2, newDisk);
-    expect(stage.partition('a')).toMatchObject({ leader: 1, inSync: [1], eligible: [] });
-    stage.fence(1);
-    expect(stage.partition('a')).toMatchObject({ leader: undefined, inSync: [1], eligible: [] });
+    const harness = threeBrokersWithTopics();
+    for (const number of [2, 3]) harness.fence(number);
+    expect(harness.partition('a')).toMatchObject({ leader: 1, inSync: [1], eligible: [3] });
+    harness.registerAndUnfence(3, 2, newDisk);
+    expect(harness.partition('a')).toMatchObject({ leader: 1, inSync: [1], eligible: [] });
+    harness.fence(1);
+    expect(harness.partition('a')).toMatchObject({ leader: undefined, inSync: [1], eligible: [] });
   });
 
   test('is skipped by an unclean election, which elects a replica with records', () => {
-    const stage = threeBrokersWithTopics();
-    for (const number of [2, 3, 1]) stage.fence(number);
-    stage.registerAndUnfence(1, 2, newDisk);
-    expect(stage.request(uncleanElection)).toMatchObject({ electedCount: 0 });
-    stage.unfence(2);
-    expect(stage.partition('a').leader).toBeUndefined();
-    expect(stage.request(uncleanElection)).toMatchObject({ electedCount: 1 });
-    expect(stage.partition('a')).toMatchObject({ leader: 2, inSync: [2], recovery: 'recovering' });
+    const harness = threeBrokersWithTopics();
+    for (const number of [2, 3, 1]) harness.fence(number);
+    harness.registerAndUnfence(1, 2, newDisk);
+    expect(harness.request(uncleanElection)).toMatchObject({ electedCount: 0 });
+    harness.unfence(2);
+    expect(harness.partition('a').leader).toBeUndefined();
+    expect(harness.request(uncleanElection)).toMatchObject({ electedCount: 1 });
+    expect(harness.partition('a')).toMatchObject({ leader: 2, inSync: [2], recovery: 'recovering' });
   });
 
   test('does not join the in-sync replicas', () => {
-    const stage = threeBrokersWithTopics();
-    stage.registerAndUnfence(3, 2, newDisk);
-    const topicId = stage.image.topicIdsByName.get('a');
+    const harness = threeBrokersWithTopics();
+    harness.registerAndUnfence(3, 2, newDisk);
+    const topicId = harness.image.topicIdsByName.get('a');
     if (topicId === undefined) throw new Error('topic a exists');
-    const { leaderEpoch, partitionEpoch } = stage.partition('a');
-    const members = stage.membersOf(stage.partition('a'), [1, 2, 3]);
+    const { leaderEpoch, partitionEpoch } = harness.partition('a');
+    const members = harness.membersOf(harness.partition('a'), [1, 2, 3]);
     const change = { topicId, partition: 0, leaderEpoch, partitionEpoch, members, recovery: 'recovered' } as const;
-    const { brokerEpoch } = stage.broker(1);
+    const { brokerEpoch } = harness.broker(1);
     expect(
-      stage.request({ type: 'change-in-sync', brokerId: brokerId(1), brokerEpoch, changes: [change] }),
+      harness.request({ type: 'change-in-sync', brokerId: brokerId(1), brokerEpoch, changes: [change] }),
     ).toMatchObject({
       outcomes: ['refused'],
     });
   });
 
   test('leads again when it returns with the old disk', () => {
-    const stage = threeBrokersWithTopics();
-    stage.registerAndUnfence(1, 2, newDisk);
-    expect(stage.partition('alone')).toMatchObject({ leader: undefined, inSync: [1] });
-    stage.registerAndUnfence(1, 3);
-    expect(stage.partition('alone')).toMatchObject({ leader: 1, inSync: [1] });
+    const harness = threeBrokersWithTopics();
+    harness.registerAndUnfence(1, 2, newDisk);
+    expect(harness.partition('alone')).toMatchObject({ leader: undefined, inSync: [1] });
+    harness.registerAndUnfence(1, 3);
+    expect(harness.partition('alone')).toMatchObject({ leader: 1, inSync: [1] });
   });
 });
 
 describe('a broker that shuts down', () => {
   test('moves its leaderships to other replicas, and leads the rest until it stops', () => {
-    const stage = threeBrokersWithTopics();
-    const { brokerEpoch } = stage.broker(1);
+    const harness = threeBrokersWithTopics();
+    const { brokerEpoch } = harness.broker(1);
     const command = { type: 'shut-down-broker', brokerId: brokerId(1), brokerEpoch } as const;
-    expect(stage.request(command)).toMatchObject({ type: 'broker-shutting-down', leadershipsKept: 1 });
-    expect(stage.partition('a')).toMatchObject({ leader: 2, inSync: [2, 3] });
-    expect(stage.partition('alone')).toMatchObject({ leader: 1, leaderEpoch: 0 });
-    expect(stage.decide(command)).toMatchObject({ ok: true, value: { answer: { leadershipsKept: 1 }, records: [] } });
-    stage.fence(1);
-    expect(stage.partition('alone').leader).toBeUndefined();
+    expect(harness.request(command)).toMatchObject({ type: 'broker-shutting-down', leadershipsKept: 1 });
+    expect(harness.partition('a')).toMatchObject({ leader: 2, inSync: [2, 3] });
+    expect(harness.partition('alone')).toMatchObject({ leader: 1, leaderEpoch: 0 });
+    expect(harness.decide(command)).toMatchObject({ ok: true, value: { answer: { leadershipsKept: 1 }, records: [] } });
+    harness.fence(1);
+    expect(harness.partition('alone').leader).toBeUndefined();
   });
 
   test('is accepted only with its own broker epoch', () => {
-    const stage = threeBrokersWithTopics();
+    const harness = threeBrokersWithTopics();
     const stale = { type: 'shut-down-broker', brokerId: brokerId(1), brokerEpoch: unknownEpoch } as const;
-    expect(stage.request(stale)).toMatchObject({ type: 'stale-broker-epoch', current: stage.broker(1).brokerEpoch });
-    expect(stage.request({ ...stale, brokerId: brokerId(9) })).toMatchObject({ type: 'broker-not-found' });
+    expect(harness.request(stale)).toMatchObject({
+      type: 'stale-broker-epoch',
+      current: harness.broker(1).brokerEpoch,
+    });
+    expect(harness.request({ ...stale, brokerId: brokerId(9) })).toMatchObject({ type: 'broker-not-found' });
   });
 });
 
 test('M8: producer id blocks never overlap', () => {
-  const stage = threeBrokersWithTopics();
+  const harness = threeBrokersWithTopics();
   const starts = [1, 2, 1].map((number) => {
-    const { brokerEpoch } = stage.broker(number);
-    const answer = stage.request({
+    const { brokerEpoch } = harness.broker(number);
+    const answer = harness.request({
       type: 'allocate-producer-ids',
       brokerId: brokerId(number),
       brokerEpoch,
@@ -212,26 +215,26 @@ describe('features', () => {
     ({ type: 'update-features', updates: [{ name, level, allowDowngrade }], validateOnly: false }) as const;
 
   test('can be raised to the highest level that every registered broker supports', () => {
-    const stage = new DecisionHarness({ features });
-    stage.request(registerBroker(1, 1, { features: [{ name: 'a', levelMin: 1, levelMax: 2 }] }));
-    expect(stage.request(update(3))).toMatchObject({ type: 'unsupported-feature-level', brokerId: 1, levelMax: 2 });
-    expect(stage.request(update(4))).toMatchObject({ type: 'unsupported-feature-level', brokerId: undefined });
-    expect(stage.request(update(2))).toEqual({ type: 'features-updated' });
-    expect(stage.image.features.get('a')).toBe(2);
-    expect(stage.decide(update(2))).toMatchObject({ ok: true, value: { records: [] } });
+    const harness = new DecisionHarness({ features });
+    harness.request(registerBroker(1, 1, { features: [{ name: 'a', levelMin: 1, levelMax: 2 }] }));
+    expect(harness.request(update(3))).toMatchObject({ type: 'unsupported-feature-level', brokerId: 1, levelMax: 2 });
+    expect(harness.request(update(4))).toMatchObject({ type: 'unsupported-feature-level', brokerId: undefined });
+    expect(harness.request(update(2))).toEqual({ type: 'features-updated' });
+    expect(harness.image.features.get('a')).toBe(2);
+    expect(harness.decide(update(2))).toMatchObject({ ok: true, value: { records: [] } });
   });
 
   test('M18: cannot return from a permanent level, even when that is allowed', () => {
-    const stage = new DecisionHarness();
-    stage.request(update(3, false, 'metadata'));
-    expect(stage.request(update(2, true, 'metadata'))).toMatchObject({ type: 'downgrade-not-allowed', current: 3 });
+    const harness = new DecisionHarness();
+    harness.request(update(3, false, 'metadata'));
+    expect(harness.request(update(2, true, 'metadata'))).toMatchObject({ type: 'downgrade-not-allowed', current: 3 });
   });
 
   test('can be lowered only when that is allowed, and only if they exist', () => {
-    const stage = new DecisionHarness({ features });
-    stage.request(update(2));
-    expect(stage.request(update(1))).toMatchObject({ type: 'downgrade-not-allowed', current: 2 });
-    expect(stage.request(update(1, true))).toEqual({ type: 'features-updated' });
-    expect(stage.request(update(1, true, 'b'))).toMatchObject({ type: 'unknown-feature', name: 'b' });
+    const harness = new DecisionHarness({ features });
+    harness.request(update(2));
+    expect(harness.request(update(1))).toMatchObject({ type: 'downgrade-not-allowed', current: 2 });
+    expect(harness.request(update(1, true))).toEqual({ type: 'features-updated' });
+    expect(harness.request(update(1, true, 'b'))).toMatchObject({ type: 'unknown-feature', name: 'b' });
   });
 });

@@ -6,100 +6,103 @@ import { createTopic, DecisionHarness, deleteTopic, named, unknownTopic, updateT
 import { brokers } from './image-fixture.ts';
 
 function threeBrokers(): DecisionHarness {
-  const stage = new DecisionHarness();
-  for (const number of [1, 2, 3]) stage.registerAndUnfence(number);
-  return stage;
+  const harness = new DecisionHarness();
+  for (const number of [1, 2, 3]) harness.registerAndUnfence(number);
+  return harness;
 }
 
-function topicIdOf(stage: DecisionHarness, name: string): string | undefined {
-  return stage.image.topicIdsByName.get(name);
+function topicIdOf(harness: DecisionHarness, name: string): string | undefined {
+  return harness.image.topicIdsByName.get(name);
 }
 
 describe('a topic is created', () => {
   test('with one partition on three brokers by default', () => {
-    const stage = threeBrokers();
-    expect(stage.request(createTopic('orders'))).toMatchObject({ partitionCount: 1, replicationFactor: 3 });
-    const partition = stage.partition('orders');
+    const harness = threeBrokers();
+    expect(harness.request(createTopic('orders'))).toMatchObject({ partitionCount: 1, replicationFactor: 3 });
+    const partition = harness.partition('orders');
     expect(partition.inSync).toEqual(partition.replicas.map((replica) => replica.brokerId));
     expect(partition.leader).toBe(partition.replicas[0]?.brokerId);
   });
 
   test('with the cluster configs, unless the command has its own', () => {
-    const stage = threeBrokers();
+    const harness = threeBrokers();
     const configs = [
       { name: 'num.partitions', value: '4' },
       { name: 'default.replication.factor', value: '2' },
     ];
-    stage.request({ type: 'update-configs', resource: { scope: 'cluster' }, configs, validateOnly: false });
-    expect(stage.request(createTopic('a'))).toMatchObject({ partitionCount: 4, replicationFactor: 2 });
+    harness.request({ type: 'update-configs', resource: { scope: 'cluster' }, configs, validateOnly: false });
+    expect(harness.request(createTopic('a'))).toMatchObject({ partitionCount: 4, replicationFactor: 2 });
     const wish = { partitionCount: 1, replicationFactor: 1 };
-    expect(stage.request(createTopic('b', wish))).toMatchObject(wish);
+    expect(harness.request(createTopic('b', wish))).toMatchObject(wish);
   });
 
   test('with the given replicas, and fenced brokers are out of sync until they return', () => {
-    const stage = threeBrokers();
-    stage.fence(3);
+    const harness = threeBrokers();
+    harness.fence(3);
     const assignments = [brokers(3, 1), brokers(2, 3)];
-    expect(stage.request(createTopic('a', { assignments }))).toMatchObject({ partitionCount: 2, replicationFactor: 2 });
-    expect(stage.partition('a', 0)).toMatchObject({
+    expect(harness.request(createTopic('a', { assignments }))).toMatchObject({
+      partitionCount: 2,
+      replicationFactor: 2,
+    });
+    expect(harness.partition('a', 0)).toMatchObject({
       inSync: [1],
       leader: 1,
       replicas: [{ brokerId: 3 }, { brokerId: 1 }],
     });
-    expect(stage.partition('a', 1)).toMatchObject({ inSync: [2], leader: 2 });
+    expect(harness.partition('a', 1)).toMatchObject({ inSync: [2], leader: 2 });
   });
 
   test('with three replicas by default, also while one of three brokers is fenced', () => {
-    const stage = threeBrokers();
-    stage.fence(3);
-    expect(stage.request(createTopic('a', { partitionCount: 2 }))).toMatchObject({ replicationFactor: 3 });
-    const partitions = [0, 1].map((number) => stage.partition('a', number));
+    const harness = threeBrokers();
+    harness.fence(3);
+    expect(harness.request(createTopic('a', { partitionCount: 2 }))).toMatchObject({ replicationFactor: 3 });
+    const partitions = [0, 1].map((number) => harness.partition('a', number));
     for (const { inSync } of partitions) expect(new Set(inSync)).toEqual(new Set([1, 2]));
     expect(new Set(partitions.map(({ leader }) => leader))).toEqual(new Set([1, 2]));
   });
 
   test('only if at least half of its default replicas are on active brokers', () => {
-    const stage = threeBrokers();
-    stage.fence(2);
-    stage.fence(3);
-    expect(stage.request(createTopic('a'))).toMatchObject({ type: 'too-few-brokers', wanted: 3, available: 1 });
+    const harness = threeBrokers();
+    harness.fence(2);
+    harness.fence(3);
+    expect(harness.request(createTopic('a'))).toMatchObject({ type: 'too-few-brokers', wanted: 3, available: 1 });
   });
 
   test('with a long config value only if it has many partitions, so that configs cannot fill the metadata', () => {
-    const stage = threeBrokers();
+    const harness = threeBrokers();
     const configs = [{ name: 'leader.replication.throttled.replicas', value: `${'0:1,'.repeat(100)}0:1` }];
-    expect(stage.request(createTopic('a', { configs }))).toMatchObject({ type: 'invalid', field: 'configs' });
-    expect(stage.request(createTopic('a', { configs, partitionCount: 2 }))).toMatchObject({ partitionCount: 2 });
-    expect(stage.request(updateTopic('a', { configs }))).toMatchObject({ type: 'topic-updated' });
+    expect(harness.request(createTopic('a', { configs }))).toMatchObject({ type: 'invalid', field: 'configs' });
+    expect(harness.request(createTopic('a', { configs, partitionCount: 2 }))).toMatchObject({ partitionCount: 2 });
+    expect(harness.request(updateTopic('a', { configs }))).toMatchObject({ type: 'topic-updated' });
   });
 
   test('M6: with a new topic id when a deleted name is used again', () => {
-    const stage = threeBrokers();
-    stage.request(createTopic('a', { configs: [{ name: 'retention.ms', value: '5' }] }));
-    const first = topicIdOf(stage, 'a');
-    stage.request(deleteTopic('a'));
-    expect([stage.image.topics.size, stage.image.configs.size]).toEqual([0, 0]);
-    stage.request(createTopic('a'));
-    expect(topicIdOf(stage, 'a')).not.toBe(first);
+    const harness = threeBrokers();
+    harness.request(createTopic('a', { configs: [{ name: 'retention.ms', value: '5' }] }));
+    const first = topicIdOf(harness, 'a');
+    harness.request(deleteTopic('a'));
+    expect([harness.image.topics.size, harness.image.configs.size]).toEqual([0, 0]);
+    harness.request(createTopic('a'));
+    expect(topicIdOf(harness, 'a')).not.toBe(first);
   });
 
   test('once, and a second request gets the id of the existing topic', () => {
-    const stage = threeBrokers();
-    stage.request(createTopic('a', { partitionCount: 2 }));
-    const id = topicIdOf(stage, 'a');
-    expect(stage.request(createTopic('a'))).toMatchObject({ type: 'topic-exists', topicId: id });
-    const revision = stage.image.revision;
-    const again = stage.decide(createTopic('a', { ifNotExists: true, partitionCount: 7 }));
+    const harness = threeBrokers();
+    harness.request(createTopic('a', { partitionCount: 2 }));
+    const id = topicIdOf(harness, 'a');
+    expect(harness.request(createTopic('a'))).toMatchObject({ type: 'topic-exists', topicId: id });
+    const revision = harness.image.revision;
+    const again = harness.decide(createTopic('a', { ifNotExists: true, partitionCount: 7 }));
     expect(again).toMatchObject({
       ok: true,
       value: { answer: { existedBefore: true, partitionCount: 2 }, records: [] },
     });
-    expect(stage.image.revision).toBe(revision);
+    expect(harness.image.revision).toBe(revision);
   });
 
   test('only in a dry run when the request asks to validate', () => {
-    const stage = threeBrokers();
-    const decided = stage.decide(createTopic('a', { partitionCount: 5, validateOnly: true }));
+    const harness = threeBrokers();
+    const decided = harness.decide(createTopic('a', { partitionCount: 5, validateOnly: true }));
     expect(decided).toMatchObject({ ok: true, value: { answer: { partitionCount: 5 }, records: [] } });
   });
 });
@@ -179,41 +182,41 @@ const refusals: readonly (readonly [string, MetadataCommand, object])[] = [
 ];
 
 test.each(refusals)('rejected without effect: %s', (_what, command, problem) => {
-  const stage = threeBrokers();
-  stage.request(createTopic('a', { partitionCount: 2 }));
-  const before = stage.image;
-  expect(stage.request(command)).toMatchObject(problem);
-  expect(stage.image).toBe(before);
+  const harness = threeBrokers();
+  harness.request(createTopic('a', { partitionCount: 2 }));
+  const before = harness.image;
+  expect(harness.request(command)).toMatchObject(problem);
+  expect(harness.image).toBe(before);
 });
 
 test('new partitions and configs are applied together, and existing partitions stay unchanged', () => {
-  const stage = threeBrokers();
-  stage.request(createTopic('a', { replicationFactor: 2 }));
-  const first = stage.partition('a');
+  const harness = threeBrokers();
+  harness.request(createTopic('a', { replicationFactor: 2 }));
+  const first = harness.partition('a');
   const configs = [{ name: 'retention.ms', value: '5' }];
-  expect(stage.request(updateTopic('a', { partitionCount: 3, configs }))).toMatchObject({ partitionCount: 3 });
-  expect(stage.partition('a')).toBe(first);
-  expect(stage.partition('a', 2).replicas).toHaveLength(2);
-  const topic = [...stage.image.topics.values()][0];
-  expect(topic?.changedRevision).toBe(stage.image.revision);
-  stage.fence(1);
-  expect([...stage.image.topics.values()][0]?.changedRevision).toBe(topic?.changedRevision);
+  expect(harness.request(updateTopic('a', { partitionCount: 3, configs }))).toMatchObject({ partitionCount: 3 });
+  expect(harness.partition('a')).toBe(first);
+  expect(harness.partition('a', 2).replicas).toHaveLength(2);
+  const topic = [...harness.image.topics.values()][0];
+  expect(topic?.changedRevision).toBe(harness.image.revision);
+  harness.fence(1);
+  expect([...harness.image.topics.values()][0]?.changedRevision).toBe(topic?.changedRevision);
 });
 
 test('an update without a change writes no record', () => {
-  const stage = threeBrokers();
-  stage.request(createTopic('a', { configs: [{ name: 'retention.ms', value: '5' }] }));
+  const harness = threeBrokers();
+  harness.request(createTopic('a', { configs: [{ name: 'retention.ms', value: '5' }] }));
   const same = updateTopic('a', { partitionCount: 1, configs: [{ name: 'retention.ms', value: '5' }] });
-  expect(stage.decide(same)).toMatchObject({ ok: true, value: { records: [] } });
-  expect(stage.decide(deleteTopic('b', { ifExists: true }))).toMatchObject({ ok: true, value: { records: [] } });
+  expect(harness.decide(same)).toMatchObject({ ok: true, value: { records: [] } });
+  expect(harness.decide(deleteTopic('b', { ifExists: true }))).toMatchObject({ ok: true, value: { records: [] } });
 });
 
 test('the partition limit applies to all topics together', () => {
-  const stage = threeBrokers();
+  const harness = threeBrokers();
   for (const name of ['a', 'b', 'c', 'd', 'e'])
-    stage.request(createTopic(name, { partitionCount: 10_000, replicationFactor: 1 }));
-  expect(stage.image.partitionCount).toBe(50_000);
-  expect(stage.request(createTopic('f'))).toMatchObject({ type: 'limit-reached', limit: 'partitionsMax' });
-  expect(stage.broker(1).replicaCount + stage.broker(2).replicaCount + stage.broker(3).replicaCount).toBe(50_000);
-  expect(brokerId(1)).toBe(stage.broker(1).brokerId);
+    harness.request(createTopic(name, { partitionCount: 10_000, replicationFactor: 1 }));
+  expect(harness.image.partitionCount).toBe(50_000);
+  expect(harness.request(createTopic('f'))).toMatchObject({ type: 'limit-reached', limit: 'partitionsMax' });
+  expect(harness.broker(1).replicaCount + harness.broker(2).replicaCount + harness.broker(3).replicaCount).toBe(50_000);
+  expect(brokerId(1)).toBe(harness.broker(1).brokerId);
 });

@@ -60,8 +60,8 @@ function moveTo(...brokers: readonly number[]): MetadataCommand {
 }
 
 test('a plan contains each move of a drained broker with its size and duration', () => {
-  const stage = new PlannedCluster(4);
-  const { moves, fragile } = stage.plan([drainBroker2]);
+  const harness = new PlannedCluster(4);
+  const { moves, fragile } = harness.plan([drainBroker2]);
   expect(moves.map(({ partition, from, to, bytes }) => [partition, from, to, bytes])).toEqual([
     [0, [1, 2], [1, 3], 50 * megabyte],
     [1, [1, 2], [1, 4], 50 * megabyte],
@@ -71,12 +71,12 @@ test('a plan contains each move of a drained broker with its size and duration',
   // One leader sends 200 MB at 10 MB/s.
   expect(moves.at(-1)).toMatchObject({ endMs: 20_000, reason: 'draining-broker' });
   expect(fragile).toEqual([{ atMs: 0, partitions: 0 }]);
-  expect(stage.partition('a').replicas.map((replica) => replica.brokerId)).toEqual([1, 2]);
+  expect(harness.partition('a').replicas.map((replica) => replica.brokerId)).toEqual([1, 2]);
 });
 
 test('a plan knows the size of a partition after its leadership has moved to a new broker', () => {
-  const stage = new PlannedCluster(4);
-  const reassigned = stage.plan([moveTo(3, 2), { ...drainBroker2, brokerId: brokerId(3) }]);
+  const harness = new PlannedCluster(4);
+  const reassigned = harness.plan([moveTo(3, 2), { ...drainBroker2, brokerId: brokerId(3) }]);
   // The log moves to broker 3 and on to another broker.
   const ofFirst = reassigned.moves.filter(({ partition }) => partition === 0);
   expect(ofFirst.map(({ bytes }) => bytes)).toEqual([50 * megabyte, 50 * megabyte]);
@@ -85,30 +85,30 @@ test('a plan knows the size of a partition after its leadership has moved to a n
 });
 
 test('a plan names the replicas that no other broker can receive', () => {
-  const stage = new PlannedCluster(2);
-  expect(stage.plan([drainBroker2]).unmovable).toEqual([]);
-  stage.fence(3);
-  stage.fence(4);
-  const { moves, unmovable } = stage.plan([drainBroker2]);
+  const harness = new PlannedCluster(2);
+  expect(harness.plan([drainBroker2]).unmovable).toEqual([]);
+  harness.fence(3);
+  harness.fence(4);
+  const { moves, unmovable } = harness.plan([drainBroker2]);
   expect({ moves, unmovable }).toEqual({ moves: [], unmovable: [{ brokerId: 2, partitions: ['a-0', 'a-1'] }] });
-  expect(stage.plan([]).unmovable).toEqual([]);
+  expect(harness.plan([]).unmovable).toEqual([]);
 });
 
 test('a plan contains the rest of the moves that are in progress', () => {
-  const stage = new PlannedCluster(1);
-  stage.request(moveTo(1, 3));
-  const [key = ''] = stage.keys();
-  const { moves } = stage.plan([], { copiedBytes: new Map([[key, 40 * megabyte]]) });
+  const harness = new PlannedCluster(1);
+  harness.request(moveTo(1, 3));
+  const [key = ''] = harness.keys();
+  const { moves } = harness.plan([], { copiedBytes: new Map([[key, 40 * megabyte]]) });
   expect(moves).toMatchObject([{ from: [1, 2], to: [1, 3], bytes: 50 * megabyte, startMs: 0, endMs: 1_000 }]);
 });
 
 test('a plan ends if a move waits for a stopped broker', () => {
-  const stage = new PlannedCluster(1);
-  stage.fence(4);
-  expect(stage.plan([moveTo(1, 4)]).moves).toMatchObject([{ to: [1, 4], endMs: undefined }]);
+  const harness = new PlannedCluster(1);
+  harness.fence(4);
+  expect(harness.plan([moveTo(1, 4)]).moves).toMatchObject([{ to: [1, 4], endMs: undefined }]);
 });
 
 test('a plan contains no copies for new partitions', () => {
-  const stage = new PlannedCluster(1);
-  expect(stage.plan([updateTopic('a', { partitionCount: 3 })]).moves).toEqual([]);
+  const harness = new PlannedCluster(1);
+  expect(harness.plan([updateTopic('a', { partitionCount: 3 })]).moves).toEqual([]);
 });

@@ -77,77 +77,82 @@ class MovingCluster extends DecisionHarness {
 
 describe('the scheduler', () => {
   test('empties a draining broker, and then the broker can be removed', () => {
-    const stage = new MovingCluster([undefined, undefined, undefined, undefined]);
-    stage.request(createTopic('a', { partitionCount: 40, replicationFactor: 3 }));
+    const harness = new MovingCluster([undefined, undefined, undefined, undefined]);
+    harness.request(createTopic('a', { partitionCount: 40, replicationFactor: 3 }));
     const id = brokerId(2);
-    expect(stage.request({ type: 'remove-broker', brokerId: id, ifExists: false, validateOnly: false })).toMatchObject({
+    expect(
+      harness.request({ type: 'remove-broker', brokerId: id, ifExists: false, validateOnly: false }),
+    ).toMatchObject({
       type: 'broker-not-empty',
     });
-    stage.request({ type: 'set-broker-draining', brokerId: id, isDraining: true, validateOnly: false });
-    stage.settle();
-    expect(stage.replicaCounts()).toEqual([40, 0, 40, 40]);
-    stage.request(createTopic('b', { partitionCount: 4, replicationFactor: 3 }));
-    expect(stage.broker(2).replicaCount).toBe(0);
-    expect(stage.request({ type: 'remove-broker', brokerId: id, ifExists: false, validateOnly: false })).toMatchObject({
+    harness.request({ type: 'set-broker-draining', brokerId: id, isDraining: true, validateOnly: false });
+    harness.settle();
+    expect(harness.replicaCounts()).toEqual([40, 0, 40, 40]);
+    harness.request(createTopic('b', { partitionCount: 4, replicationFactor: 3 }));
+    expect(harness.broker(2).replicaCount).toBe(0);
+    expect(
+      harness.request({ type: 'remove-broker', brokerId: id, ifExists: false, validateOnly: false }),
+    ).toMatchObject({
       type: 'broker-changed',
     });
-    expect(stage.image.brokers.size).toBe(3);
+    expect(harness.image.brokers.size).toBe(3);
   });
 
   test('moves replicas away from a stopped broker only if it drains', () => {
-    const stage = new MovingCluster([undefined, undefined, undefined, undefined]);
-    stage.request(createTopic('a', { partitionCount: 4, replicationFactor: 3 }));
-    const before = stage.replicaCounts();
-    stage.fence(2);
-    expect(stage.settle()).toBe(0);
-    expect(stage.replicaCounts()).toEqual(before);
-    stage.request({ type: 'set-broker-draining', brokerId: brokerId(2), isDraining: true, validateOnly: false });
-    stage.settle();
-    expect(stage.broker(2).replicaCount).toBe(0);
+    const harness = new MovingCluster([undefined, undefined, undefined, undefined]);
+    harness.request(createTopic('a', { partitionCount: 4, replicationFactor: 3 }));
+    const before = harness.replicaCounts();
+    harness.fence(2);
+    expect(harness.settle()).toBe(0);
+    expect(harness.replicaCounts()).toEqual(before);
+    harness.request({ type: 'set-broker-draining', brokerId: brokerId(2), isDraining: true, validateOnly: false });
+    harness.settle();
+    expect(harness.broker(2).replicaCount).toBe(0);
   });
 
   test('gives an internal topic three replicas when the cluster has three brokers, and no other topic', () => {
-    const stage = new MovingCluster([undefined]);
+    const harness = new MovingCluster([undefined]);
     for (const name of [groupsTopic, 'a'])
-      stage.request(createTopic(name, { partitionCount: 2, replicationFactor: 1 }));
-    expect(stage.settle()).toBe(0);
-    stage.join(2);
-    stage.join(3);
-    stage.settle();
-    expect(stage.partition(groupsTopic).replicas).toHaveLength(3);
-    expect(stage.partition('a').replicas).toHaveLength(1);
+      harness.request(createTopic(name, { partitionCount: 2, replicationFactor: 1 }));
+    expect(harness.settle()).toBe(0);
+    harness.join(2);
+    harness.join(3);
+    harness.settle();
+    expect(harness.partition(groupsTopic).replicas).toHaveLength(3);
+    expect(harness.partition('a').replicas).toHaveLength(1);
   });
 
   test('E6: adds replicas to an internal topic while the only broker of this topic drains', () => {
-    const stage = new MovingCluster([undefined]);
-    stage.request(createTopic(groupsTopic, { partitionCount: 2, replicationFactor: 1 }));
-    for (const number of [2, 3, 4]) stage.join(number);
-    stage.request({ type: 'set-broker-draining', brokerId: brokerId(1), isDraining: true, validateOnly: false });
-    stage.settle();
-    expect(stage.replicaCounts()).toEqual([0, 2, 2, 2]);
+    const harness = new MovingCluster([undefined]);
+    harness.request(createTopic(groupsTopic, { partitionCount: 2, replicationFactor: 1 }));
+    for (const number of [2, 3, 4]) harness.join(number);
+    harness.request({ type: 'set-broker-draining', brokerId: brokerId(1), isDraining: true, validateOnly: false });
+    harness.settle();
+    expect(harness.replicaCounts()).toEqual([0, 2, 2, 2]);
   });
 
   test('gives a new broker replicas and leaderships after a delay', () => {
-    const stage = new MovingCluster([undefined, undefined, undefined]);
-    stage.request(createTopic('a', { partitionCount: 40, replicationFactor: 3 }));
-    stage.settle();
-    stage.join(4);
-    expect(stage.check(1_000)).toBe(0);
-    stage.settle();
-    expect(Math.min(...stage.replicaCounts())).toBeGreaterThanOrEqual(27);
-    const leaders = [...stage.image.topics.values()].flatMap(({ partitions }) =>
+    const harness = new MovingCluster([undefined, undefined, undefined]);
+    harness.request(createTopic('a', { partitionCount: 40, replicationFactor: 3 }));
+    harness.settle();
+    harness.join(4);
+    expect(harness.check(1_000)).toBe(0);
+    harness.settle();
+    expect(Math.min(...harness.replicaCounts())).toBeGreaterThanOrEqual(27);
+    const leaders = [...harness.image.topics.values()].flatMap(({ partitions }) =>
       partitions.map(({ replicas }) => replicas[0]?.brokerId),
     );
     expect(leaders.filter((leader) => leader === 4).length).toBeGreaterThanOrEqual(8);
   });
 
   test('gives new brokers their share of each topic, and moves no partition to two new brokers', () => {
-    const stage = new MovingCluster([undefined, undefined, undefined]);
-    for (const name of ['a', 'b', 'c']) stage.request(createTopic(name, { partitionCount: 10, replicationFactor: 3 }));
-    stage.join(4);
-    stage.join(5);
-    stage.settle();
-    for (const { partitions } of stage.image.topics.values()) {
+    const harness = new MovingCluster([undefined, undefined, undefined]);
+    for (const name of ['a', 'b', 'c'])
+      harness.request(createTopic(name, { partitionCount: 10, replicationFactor: 3 }));
+    harness.join(4);
+    harness.join(5);
+    harness.settle();
+    for (const { partitions } of harness.image.topics.values()) {
       const ids = partitions.map(({ replicas }) => replicas.map((replica) => Number(replica.brokerId)));
       for (const joined of [4, 5]) expect(ids.filter((each) => each.includes(joined)).length).toBeGreaterThanOrEqual(4);
       expect(ids.filter((each) => each.includes(4) && each.includes(5)).length).toBeLessThanOrEqual(2);
@@ -155,32 +160,32 @@ describe('the scheduler', () => {
   });
 
   test('starts the next move to a new broker when one of its moves has ended', () => {
-    const stage = new MovingCluster([undefined, undefined, undefined]);
-    stage.request(createTopic('a', { partitionCount: 60, replicationFactor: 3 }));
-    stage.join(4);
-    expect([stage.check(), stage.check(), stage.check()]).toEqual([0, 16, 0]);
-    stage.copy(4);
-    expect(stage.check()).toBe(4);
+    const harness = new MovingCluster([undefined, undefined, undefined]);
+    harness.request(createTopic('a', { partitionCount: 60, replicationFactor: 3 }));
+    harness.join(4);
+    expect([harness.check(), harness.check(), harness.check()]).toEqual([0, 16, 0]);
+    harness.copy(4);
+    expect(harness.check()).toBe(4);
   });
 
   test('moves only some replicas at the same time, and none to a disk without enough space', () => {
-    const stage = new MovingCluster([undefined, undefined]);
-    stage.request(
+    const harness = new MovingCluster([undefined, undefined]);
+    harness.request(
       createTopic('a', { partitionCount: 100, assignments: Array.from({ length: 100 }, () => [brokerId(1)]) }),
     );
-    stage.request({ type: 'set-broker-draining', brokerId: brokerId(1), isDraining: true, validateOnly: false });
-    stage.storage.set(brokerId(2), { freeBytes: 1_000, logBytes: new Map() });
-    expect(stage.check()).toBe(0);
-    stage.storage.clear();
-    expect(stage.check()).toBe(16);
-    expect(stage.check()).toBe(0);
-    stage.copy();
-    expect(stage.check()).toBe(16);
-    stage.copy();
-    const [topic] = stage.image.topics.values();
+    harness.request({ type: 'set-broker-draining', brokerId: brokerId(1), isDraining: true, validateOnly: false });
+    harness.storage.set(brokerId(2), { freeBytes: 1_000, logBytes: new Map() });
+    expect(harness.check()).toBe(0);
+    harness.storage.clear();
+    expect(harness.check()).toBe(16);
+    expect(harness.check()).toBe(0);
+    harness.copy();
+    expect(harness.check()).toBe(16);
+    harness.copy();
+    const [topic] = harness.image.topics.values();
     const sizes = topic?.partitions.map((_, partition) => [`${topic.topicId}-${partition}`, 40 * 1024 ** 2] as const);
-    stage.storage.set(brokerId(1), { freeBytes: Infinity, logBytes: new Map(sizes) });
-    expect(stage.check()).toBe(1);
+    harness.storage.set(brokerId(1), { freeBytes: Infinity, logBytes: new Map(sizes) });
+    expect(harness.check()).toBe(1);
   });
 });
 
@@ -202,19 +207,19 @@ test('E6: every cluster reaches a state in which no replica needs to move', () =
   });
   fc.assert(
     fc.property(clusters, ({ racks, topics, joining, draining }) => {
-      const stage = new MovingCluster(racks);
-      for (const [at, topic] of topics.entries()) stage.request(createTopic(`topic-${at}`, topic));
-      stage.settle();
-      for (const [at, rack] of joining.entries()) stage.join(racks.length + at + 1, rack);
+      const harness = new MovingCluster(racks);
+      for (const [at, topic] of topics.entries()) harness.request(createTopic(`topic-${at}`, topic));
+      harness.settle();
+      for (const [at, rack] of joining.entries()) harness.join(racks.length + at + 1, rack);
       for (const number of draining)
-        stage.request({
+        harness.request({
           type: 'set-broker-draining',
           brokerId: brokerId(number),
           isDraining: true,
           validateOnly: false,
         });
-      stage.settle();
-      expect(stage.check()).toBe(0);
+      harness.settle();
+      expect(harness.check()).toBe(0);
     }),
     { numRuns: 20, endOnFailure: true },
   );

@@ -10,16 +10,16 @@ const level = (number: number) => [{ type: 'feature-level-set', name: 'metadata'
 
 /** Five running brokers, and the topic `a` with one partition on the brokers in `numbers`. */
 function start(numbers: readonly number[], configs: readonly { name: string; value: string }[] = []): DecisionHarness {
-  const stage = new DecisionHarness();
-  stage.replay(level(4));
-  for (const number of [1, 2, 3, 4, 5]) stage.registerAndUnfence(number);
-  stage.request(createTopic('a', { assignments: [numbers.map(brokerId)], configs }));
-  return stage;
+  const harness = new DecisionHarness();
+  harness.replay(level(4));
+  for (const number of [1, 2, 3, 4, 5]) harness.registerAndUnfence(number);
+  harness.request(createTopic('a', { assignments: [numbers.map(brokerId)], configs }));
+  return harness;
 }
 
-function move(stage: DecisionHarness, numbers: readonly number[] | undefined): unknown {
+function move(harness: DecisionHarness, numbers: readonly number[] | undefined): unknown {
   const partitions = [{ partition: 0, brokerIds: numbers?.map(brokerId) }];
-  return stage.request({ type: 'alter-reassignments', topic: named('a'), partitions, validateOnly: false });
+  return harness.request({ type: 'alter-reassignments', topic: named('a'), partitions, validateOnly: false });
 }
 
 function topicIdOf({ image }: DecisionHarness): TopicId {
@@ -29,19 +29,19 @@ function topicIdOf({ image }: DecisionHarness): TopicId {
 }
 
 /** The leader proposes these in-sync replicas. */
-function sync(stage: DecisionHarness, numbers: readonly number[]): unknown {
-  const partition = stage.partition('a');
+function sync(harness: DecisionHarness, numbers: readonly number[]): unknown {
+  const partition = harness.partition('a');
   const { leader, leaderEpoch, partitionEpoch } = partition;
-  const topicId = topicIdOf(stage);
+  const topicId = topicIdOf(harness);
   if (leader === undefined) throw new Error('the partition has no leader');
-  const members = stage.membersOf(partition, numbers);
+  const members = harness.membersOf(partition, numbers);
   const change = { topicId, partition: 0, leaderEpoch, partitionEpoch, members, recovery: 'recovered' } as const;
-  const { brokerEpoch } = stage.broker(leader);
-  return stage.request({ type: 'change-in-sync', brokerId: leader, brokerEpoch, changes: [change] });
+  const { brokerEpoch } = harness.broker(leader);
+  return harness.request({ type: 'change-in-sync', brokerId: leader, brokerEpoch, changes: [change] });
 }
 
-function shape(stage: DecisionHarness) {
-  const { replicas, inSync, leader, reassignment } = stage.partition('a');
+function shape(harness: DecisionHarness) {
+  const { replicas, inSync, leader, reassignment } = harness.partition('a');
   return {
     replicas: replicas.map((replica) => replica.brokerId),
     inSync,
@@ -52,155 +52,157 @@ function shape(stage: DecisionHarness) {
 
 describe('a reassignment', () => {
   test('E1: removes the old replicas in the record that brings the last new replica into sync', () => {
-    const stage = start([1, 2, 3]);
-    expect(move(stage, [4, 5, 3])).toMatchObject({ type: 'reassignments-altered', name: 'a' });
-    expect(shape(stage)).toEqual({ replicas: [1, 2, 3, 4, 5], inSync: [1, 2, 3], leader: 1, isMoving: true });
-    sync(stage, [1, 2, 3, 4]);
-    expect(shape(stage)).toEqual({ replicas: [1, 2, 3, 4, 5], inSync: [1, 2, 3, 4], leader: 1, isMoving: true });
-    sync(stage, [1, 2, 3, 4, 5]);
-    expect(shape(stage)).toEqual({ replicas: [4, 5, 3], inSync: [4, 5, 3], leader: 4, isMoving: false });
-    expect(stage.partition('a').leaderEpoch).toBe(1);
+    const harness = start([1, 2, 3]);
+    expect(move(harness, [4, 5, 3])).toMatchObject({ type: 'reassignments-altered', name: 'a' });
+    expect(shape(harness)).toEqual({ replicas: [1, 2, 3, 4, 5], inSync: [1, 2, 3], leader: 1, isMoving: true });
+    sync(harness, [1, 2, 3, 4]);
+    expect(shape(harness)).toEqual({ replicas: [1, 2, 3, 4, 5], inSync: [1, 2, 3, 4], leader: 1, isMoving: true });
+    sync(harness, [1, 2, 3, 4, 5]);
+    expect(shape(harness)).toEqual({ replicas: [4, 5, 3], inSync: [4, 5, 3], leader: 4, isMoving: false });
+    expect(harness.partition('a').leaderEpoch).toBe(1);
   });
 
   test('E1: waits until enough of the new brokers are in sync', () => {
-    const stage = start([1, 2, 3], [{ name: 'min.insync.replicas', value: '2' }]);
-    move(stage, [3, 4]);
-    stage.fence(3);
-    sync(stage, [1, 2, 4]);
-    expect(shape(stage)).toMatchObject({ inSync: [1, 2, 4], isMoving: true });
-    const partition = stage.partition('a');
+    const harness = start([1, 2, 3], [{ name: 'min.insync.replicas', value: '2' }]);
+    move(harness, [3, 4]);
+    harness.fence(3);
+    sync(harness, [1, 2, 4]);
+    expect(shape(harness)).toMatchObject({ inSync: [1, 2, 4], isMoving: true });
+    const partition = harness.partition('a');
     const { reassignment } = partition;
     if (reassignment === undefined) throw new Error('the partition is not being reassigned');
-    expect(findReassignmentObstacle(stage.image, topicIdOf(stage), partition, reassignment)).toEqual({
+    expect(findReassignmentObstacle(harness.image, topicIdOf(harness), partition, reassignment)).toEqual({
       type: 'too-few-in-sync',
       inSync: 1,
       needed: 2,
     });
-    stage.unfence(3);
-    sync(stage, [1, 2, 3, 4]);
-    expect(shape(stage)).toEqual({ replicas: [3, 4], inSync: [3, 4], leader: 3, isMoving: false });
+    harness.unfence(3);
+    sync(harness, [1, 2, 3, 4]);
+    expect(shape(harness)).toEqual({ replicas: [3, 4], inSync: [3, 4], leader: 3, isMoving: false });
   });
 
   test('M3: can start together with a change of min.insync.replicas that clears the eligible replicas', () => {
-    const stage = start([1, 2, 3], [{ name: 'min.insync.replicas', value: '3' }]);
-    stage.fence(2);
-    expect(stage.partition('a').eligible).toEqual([2]);
+    const harness = start([1, 2, 3], [{ name: 'min.insync.replicas', value: '3' }]);
+    harness.fence(2);
+    expect(harness.partition('a').eligible).toEqual([2]);
     const configs = [{ name: 'min.insync.replicas', value: '2' }];
-    expect(stage.request(updateTopic('a', { replicationFactor: 4, configs }))).toMatchObject({ type: 'topic-updated' });
-    expect(shape(stage).isMoving).toBe(true);
-    expect(stage.partition('a').eligible).toEqual([]);
+    expect(harness.request(updateTopic('a', { replicationFactor: 4, configs }))).toMatchObject({
+      type: 'topic-updated',
+    });
+    expect(shape(harness).isMoving).toBe(true);
+    expect(harness.partition('a').eligible).toEqual([]);
   });
 
   test('E3: added replicas do not increase the number of in-sync replicas that writes need', () => {
-    const stage = start([1]);
-    expect(stage.request(updateTopic('a', { replicationFactor: 3 }))).toMatchObject({ type: 'topic-updated' });
-    expect(shape(stage)).toMatchObject({ inSync: [1], leader: 1, isMoving: true });
+    const harness = start([1]);
+    expect(harness.request(updateTopic('a', { replicationFactor: 3 }))).toMatchObject({ type: 'topic-updated' });
+    expect(shape(harness)).toMatchObject({ inSync: [1], leader: 1, isMoving: true });
     // If the needed number were 2, the last in-sync replica would make other replicas eligible.
-    const [, second = 0, third = 0] = stage.partition('a').replicas.map((replica) => replica.brokerId);
-    sync(stage, [1, second]);
-    sync(stage, [1]);
-    expect(stage.partition('a').eligible).toEqual([]);
-    sync(stage, [1, second, third]);
-    expect(shape(stage)).toMatchObject({ inSync: [1, second, third], isMoving: false });
+    const [, second = 0, third = 0] = harness.partition('a').replicas.map((replica) => replica.brokerId);
+    sync(harness, [1, second]);
+    sync(harness, [1]);
+    expect(harness.partition('a').eligible).toEqual([]);
+    sync(harness, [1, second, third]);
+    expect(shape(harness)).toMatchObject({ inSync: [1, second, third], isMoving: false });
   });
 
   test('removes replicas immediately when it adds none, first those that are not in sync', () => {
-    const stage = start([1, 2, 3]);
-    stage.fence(2);
-    expect(stage.request(updateTopic('a', { replicationFactor: 2 }))).toMatchObject({ type: 'topic-updated' });
-    expect(shape(stage)).toEqual({ replicas: [1, 3], inSync: [1, 3], leader: 1, isMoving: false });
-    expect(stage.broker(2).replicaCount).toBe(0);
+    const harness = start([1, 2, 3]);
+    harness.fence(2);
+    expect(harness.request(updateTopic('a', { replicationFactor: 2 }))).toMatchObject({ type: 'topic-updated' });
+    expect(shape(harness)).toEqual({ replicas: [1, 3], inSync: [1, 3], leader: 1, isMoving: false });
+    expect(harness.broker(2).replicaCount).toBe(0);
   });
 
   test('can get another target, which removes the added replicas that it does not contain', () => {
-    const stage = start([1, 2, 3]);
-    move(stage, [1, 2, 4]);
-    sync(stage, [1, 2, 3, 4]);
-    move(stage, [1, 2, 4]);
-    expect(shape(stage)).toMatchObject({ replicas: [1, 2, 4], isMoving: false });
-    move(stage, [1, 2, 5]);
-    move(stage, [1, 2, 3]);
-    expect(shape(stage)).toMatchObject({ replicas: [1, 2, 4, 3], inSync: [1, 2, 4], isMoving: true });
+    const harness = start([1, 2, 3]);
+    move(harness, [1, 2, 4]);
+    sync(harness, [1, 2, 3, 4]);
+    move(harness, [1, 2, 4]);
+    expect(shape(harness)).toMatchObject({ replicas: [1, 2, 4], isMoving: false });
+    move(harness, [1, 2, 5]);
+    move(harness, [1, 2, 3]);
+    expect(shape(harness)).toMatchObject({ replicas: [1, 2, 4, 3], inSync: [1, 2, 4], isMoving: true });
   });
 
   test('E2: a replica that returns to a broker has a new placement and starts out of sync', () => {
-    const stage = start([1, 2, 3]);
-    const before = stage.partition('a').replicas[2]?.placedAt ?? 0;
-    move(stage, [1, 2]);
-    move(stage, [1, 2, 3]);
-    const after = stage.partition('a').replicas[2]?.placedAt ?? 0;
+    const harness = start([1, 2, 3]);
+    const before = harness.partition('a').replicas[2]?.placedAt ?? 0;
+    move(harness, [1, 2]);
+    move(harness, [1, 2, 3]);
+    const after = harness.partition('a').replicas[2]?.placedAt ?? 0;
     expect(after).toBeGreaterThan(before);
-    expect(shape(stage)).toMatchObject({ replicas: [1, 2, 3], inSync: [1, 2], isMoving: true });
+    expect(shape(harness)).toMatchObject({ replicas: [1, 2, 3], inSync: [1, 2], isMoving: true });
   });
 
   test('E5: completes at a regular check when a lower min.insync.replicas allows it', () => {
-    const stage = start([1, 2, 3], [{ name: 'min.insync.replicas', value: '2' }]);
-    stage.fence(2);
-    move(stage, [1, 2]);
-    expect(shape(stage)).toMatchObject({ isMoving: true });
-    stage.request(updateTopic('a', { configs: [{ name: 'min.insync.replicas', value: '1' }] }));
+    const harness = start([1, 2, 3], [{ name: 'min.insync.replicas', value: '2' }]);
+    harness.fence(2);
+    move(harness, [1, 2]);
+    expect(shape(harness)).toMatchObject({ isMoving: true });
+    harness.request(updateTopic('a', { configs: [{ name: 'min.insync.replicas', value: '1' }] }));
     const rounds = new PeriodicChanges();
-    for (const hour of [0, 1, 2]) stage.replay(rounds.findDue(stage.image, hour * 3_600_000));
-    expect(shape(stage)).toEqual({ replicas: [1, 2], inSync: [1], leader: 1, isMoving: false });
+    for (const hour of [0, 1, 2]) harness.replay(rounds.findDue(harness.image, hour * 3_600_000));
+    expect(shape(harness)).toEqual({ replicas: [1, 2], inSync: [1], leader: 1, isMoving: false });
   });
 
   test('does not copy records to a replaced disk that it removes', () => {
-    const stage = start([1, 2, 3]);
-    move(stage, [1, 2, 4]);
-    stage.fence(3);
-    stage.registerAndUnfence(3, 2, { directories: [directoryId(idOf(9999))] });
+    const harness = start([1, 2, 3]);
+    move(harness, [1, 2, 4]);
+    harness.fence(3);
+    harness.registerAndUnfence(3, 2, { directories: [directoryId(idOf(9999))] });
     const rounds = new PeriodicChanges();
-    for (const hour of [0, 1, 2]) stage.replay(rounds.findDue(stage.image, hour * 3_600_000));
-    expect(stage.partition('a').replicas.map(({ role }) => role)).toEqual(['member', 'member', 'member', 'joining']);
+    for (const hour of [0, 1, 2]) harness.replay(rounds.findDue(harness.image, hour * 3_600_000));
+    expect(harness.partition('a').replicas.map(({ role }) => role)).toEqual(['member', 'member', 'member', 'joining']);
   });
 });
 
 describe('a cancelled reassignment', () => {
   test('restores the original replicas in their order', () => {
-    const stage = start([1, 2, 3]);
-    move(stage, [5, 3, 4]);
-    sync(stage, [1, 2, 3, 4]);
-    expect(move(stage, undefined)).toMatchObject({ type: 'reassignments-altered' });
-    expect(shape(stage)).toEqual({ replicas: [1, 2, 3], inSync: [1, 2, 3], leader: 1, isMoving: false });
-    expect(move(stage, undefined)).toEqual({ type: 'no-reassignment', name: 'a', partition: 0 });
+    const harness = start([1, 2, 3]);
+    move(harness, [5, 3, 4]);
+    sync(harness, [1, 2, 3, 4]);
+    expect(move(harness, undefined)).toMatchObject({ type: 'reassignments-altered' });
+    expect(shape(harness)).toEqual({ replicas: [1, 2, 3], inSync: [1, 2, 3], leader: 1, isMoving: false });
+    expect(move(harness, undefined)).toEqual({ type: 'no-reassignment', name: 'a', partition: 0 });
   });
 
   test('E1: is refused while the original replicas are not in sync, so that it never leaves no leader', () => {
-    const stage = start([1, 2]);
-    move(stage, [4, 5]);
-    sync(stage, [1, 2, 4]);
-    stage.fence(1);
-    stage.fence(2);
-    expect(shape(stage)).toMatchObject({ inSync: [4], leader: 4 });
-    expect(move(stage, undefined)).toMatchObject({ type: 'invalid-assignment', partition: 0 });
-    expect(shape(stage)).toMatchObject({ inSync: [4], leader: 4, isMoving: true });
+    const harness = start([1, 2]);
+    move(harness, [4, 5]);
+    sync(harness, [1, 2, 4]);
+    harness.fence(1);
+    harness.fence(2);
+    expect(shape(harness)).toMatchObject({ inSync: [4], leader: 4 });
+    expect(move(harness, undefined)).toMatchObject({ type: 'invalid-assignment', partition: 0 });
+    expect(shape(harness)).toMatchObject({ inSync: [4], leader: 4, isMoving: true });
   });
 
   test('E1: is refused while fewer original replicas are in sync than writes need', () => {
-    const stage = start([1, 2, 3]);
-    move(stage, [1, 4, 5]);
-    sync(stage, [1, 2, 3, 4]);
-    stage.fence(2);
-    stage.fence(3);
-    expect(move(stage, undefined)).toMatchObject({ type: 'invalid-assignment', partition: 0 });
-    expect(shape(stage)).toMatchObject({ inSync: [1, 4], leader: 1, isMoving: true });
+    const harness = start([1, 2, 3]);
+    move(harness, [1, 4, 5]);
+    sync(harness, [1, 2, 3, 4]);
+    harness.fence(2);
+    harness.fence(3);
+    expect(move(harness, undefined)).toMatchObject({ type: 'invalid-assignment', partition: 0 });
+    expect(shape(harness)).toMatchObject({ inSync: [1, 4], leader: 1, isMoving: true });
   });
 
   test('gives the leadership back to an original replica', () => {
-    const stage = start([1, 2]);
-    move(stage, [4, 5]);
-    sync(stage, [1, 2, 4]);
-    stage.fence(1);
-    stage.fence(2);
-    stage.unfence(2);
-    sync(stage, [2, 4]);
-    move(stage, undefined);
-    expect(shape(stage)).toEqual({ replicas: [1, 2], inSync: [2], leader: 2, isMoving: false });
+    const harness = start([1, 2]);
+    move(harness, [4, 5]);
+    sync(harness, [1, 2, 4]);
+    harness.fence(1);
+    harness.fence(2);
+    harness.unfence(2);
+    sync(harness, [2, 4]);
+    move(harness, undefined);
+    expect(shape(harness)).toEqual({ replicas: [1, 2], inSync: [2], leader: 2, isMoving: false });
   });
 });
 
 test('M18: replicas cannot be reassigned below level 4 of the feature metadata', () => {
-  const stage = start([1, 2, 3]);
+  const harness = start([1, 2, 3]);
   const earlier = featureDefinitions.map((definition) => ({ ...definition, levelMax: 3 }));
   const old = new DecisionHarness({ features: earlier });
   old.replay(level(3));
@@ -209,32 +211,32 @@ test('M18: replicas cannot be reassigned below level 4 of the feature metadata',
   const refusal = { type: 'feature-level-too-low', name: 'metadata', level: 4, current: 3 };
   expect(move(old, [2])).toEqual(refusal);
   expect(old.request(updateTopic('a', { replicationFactor: 2 }))).toEqual(refusal);
-  expect(move(stage, [9])).toMatchObject({ type: 'invalid-assignment', why: 'broker 9 is not registered' });
-  expect(move(stage, [])).toMatchObject({ type: 'invalid-assignment' });
-  expect(move(stage, [1, 1])).toMatchObject({ type: 'invalid-assignment' });
+  expect(move(harness, [9])).toMatchObject({ type: 'invalid-assignment', why: 'broker 9 is not registered' });
+  expect(move(harness, [])).toMatchObject({ type: 'invalid-assignment' });
+  expect(move(harness, [1, 1])).toMatchObject({ type: 'invalid-assignment' });
 });
 
 test('a partition without a reassignment has nothing to complete', () => {
-  const stage = start([1, 2, 3]);
-  expect(completeReassignment(stage.image, topicIdOf(stage), stage.partition('a'))).toBeUndefined();
+  const harness = start([1, 2, 3]);
+  expect(completeReassignment(harness.image, topicIdOf(harness), harness.partition('a'))).toBeUndefined();
 });
 
 test('a higher replication factor needs enough running brokers, and prefers new racks', () => {
-  const stage = new DecisionHarness();
-  stage.replay(level(4));
+  const harness = new DecisionHarness();
+  harness.replay(level(4));
   for (const [number, rack] of [
     [1, 'x'],
     [2, 'x'],
     [3, 'y'],
   ] as const) {
-    stage.request(registerBroker(number, 1, { rack }));
-    stage.unfence(number);
+    harness.request(registerBroker(number, 1, { rack }));
+    harness.unfence(number);
   }
-  stage.request(createTopic('a', { assignments: [[brokerId(1)]] }));
-  expect(stage.request(updateTopic('a', { replicationFactor: 4 }))).toMatchObject({
+  harness.request(createTopic('a', { assignments: [[brokerId(1)]] }));
+  expect(harness.request(updateTopic('a', { replicationFactor: 4 }))).toMatchObject({
     type: 'too-few-brokers',
     wanted: 4,
   });
-  stage.request(updateTopic('a', { replicationFactor: 2 }));
-  expect(shape(stage).replicas).toEqual([1, 3]);
+  harness.request(updateTopic('a', { replicationFactor: 2 }));
+  expect(shape(harness).replicas).toEqual([1, 3]);
 });

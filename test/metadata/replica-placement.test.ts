@@ -20,14 +20,14 @@ function place(wish: {
   replicationFactor: number;
   seed: number;
 }) {
-  const stage = new DecisionHarness();
-  wish.racks.forEach((rack, at) => stage.request(registerBroker(at + 1, 1, { rack })));
+  const harness = new DecisionHarness();
+  wish.racks.forEach((rack, at) => harness.request(registerBroker(at + 1, 1, { rack })));
   let draw = wish.seed;
   const integerBelow = (bound: number): number => {
     draw = (draw * 48271 + 11) % 2147483647;
     return draw % bound;
   };
-  return placePartitions({ ...wish, candidates: [...stage.image.brokers.values()], integerBelow });
+  return placePartitions({ ...wish, candidates: [...harness.image.brokers.values()], integerBelow });
 }
 
 test('every partition is on different brokers, and on as many racks as possible', () => {

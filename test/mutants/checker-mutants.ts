@@ -59,7 +59,7 @@ const plans: readonly Plan[] = [
     id: 'H07',
     bug: 'the checker treats a producer before and after a crash as the same one',
     file: 'src/testing/history/observed-history.ts',
-    find: 'this.#lives.set(line.process, this.#lifeOf(line.process) + 1);',
+    find: 'this.#incarnations.set(line.process, this.#incarnationOf(line.process) + 1);',
     replace: '',
     breaks: /does not show|is rejected with the line number for/,
   },

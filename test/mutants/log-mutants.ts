@@ -133,7 +133,7 @@ const plans: readonly Plan[] = [
     file: 'src/storage/log/repair.ts',
     find: 'const rangeRepair = new RangeRepair(request, segments.epochs);',
     replace:
-      'const rangeRepair = new RangeRepair(request, segments.epochs);\n    segments.replaceSealed(segments.sealed[0] as SegmentFacts, []);',
+      'const rangeRepair = new RangeRepair(request, segments.epochs);\n    segments.replaceSealed(segments.sealed[0] as SegmentSummary, []);',
     breaks: /S14/,
   },
   {

@@ -27,7 +27,7 @@ const metadata = [getMetadataRequestCodec, getMetadataResponseCodec] as const;
 const logDirs = [logDirsRequestCodec, logDirsResponseCodec] as const;
 const orders = { by: 'name', name: 'orders', topicId: undefined } as const;
 
-class ConfigStage extends LogCluster {
+class ConfigHarness extends LogCluster {
   readonly #brokers: number;
 
   /** The topic has one partition on the brokers 1 to 3, or on the brokers 4 to 6, which are not voters. */
@@ -94,10 +94,10 @@ function batchAt(timestampMs: number) {
   return newBatch(batchOf([{ key: null, value: 'x', timestampMs }]));
 }
 
-type Play = (stage: ConfigStage) => Promise<void>;
+type Play = (harness: ConfigHarness) => Promise<void>;
 
 const plays: Readonly<Record<string, Play>> = {
-  async 'auto.create.topics.enable'(stage) {
+  async 'auto.create.topics.enable'(harness) {
     const getOrCreate = async (name: string): Promise<boolean | undefined> => {
       const page = { size: undefined, token: '' };
       const request = {
@@ -107,43 +107,43 @@ const plays: Readonly<Record<string, Play>> = {
         page,
         consistency: 'linearizable',
       } as const;
-      const { topics } = await stage.cluster.call(2, 'MetadataService/GetMetadata', metadata, request);
+      const { topics } = await harness.cluster.call(2, 'MetadataService/GetMetadata', metadata, request);
       return topics[0]?.isKnown;
     };
-    await stage.ofCluster({ 'auto.create.topics.enable': 'true' });
+    await harness.ofCluster({ 'auto.create.topics.enable': 'true' });
     expect(await getOrCreate('first')).toBe(true);
-    await stage.ofCluster({ 'auto.create.topics.enable': 'false' });
+    await harness.ofCluster({ 'auto.create.topics.enable': 'false' });
     expect(await getOrCreate('second')).toBe(false);
   },
-  async 'auto.leader.rebalance.enable'(stage) {
-    await stage.ofCluster({ 'auto.leader.rebalance.enable': 'false' });
-    stage.cluster.nodes[0]?.powerCut();
-    await stage.cluster.run(3_000);
-    stage.cluster.nodes[0]?.start();
-    await stage.cluster.run(15_000);
-    expect((await stage.partition()).leader).not.toBe(1);
-    await stage.ofCluster({ 'auto.leader.rebalance.enable': 'true' });
-    await stage.cluster.run(8_000);
-    expect((await stage.partition()).leader).toBe(1);
+  async 'auto.leader.rebalance.enable'(harness) {
+    await harness.ofCluster({ 'auto.leader.rebalance.enable': 'false' });
+    harness.cluster.nodes[0]?.powerCut();
+    await harness.cluster.run(3_000);
+    harness.cluster.nodes[0]?.start();
+    await harness.cluster.run(15_000);
+    expect((await harness.partition()).leader).not.toBe(1);
+    await harness.ofCluster({ 'auto.leader.rebalance.enable': 'true' });
+    await harness.cluster.run(8_000);
+    expect((await harness.partition()).leader).toBe(1);
   },
-  async 'cleanup.policy'(stage) {
-    expect(await stage.write()).toBe(undefined);
-    await stage.setTopicConfigs({ 'cleanup.policy': 'compact' });
-    expect(await stage.write()).toBe('invalid-record');
-    expect((await stage.kept()).compaction).toEqual({ dirtyRatio: 0, dirtyBytes: 0, compactedAtMs: undefined });
-    await stage.setTopicConfigs({ 'cleanup.policy': 'delete' });
-    expect((await stage.kept()).compaction).toBe(undefined);
-    expect(await stage.write()).toBe(undefined);
+  async 'cleanup.policy'(harness) {
+    expect(await harness.write()).toBe(undefined);
+    await harness.setTopicConfigs({ 'cleanup.policy': 'compact' });
+    expect(await harness.write()).toBe('invalid-record');
+    expect((await harness.kept()).compaction).toEqual({ dirtyRatio: 0, dirtyBytes: 0, compactedAtMs: undefined });
+    await harness.setTopicConfigs({ 'cleanup.policy': 'delete' });
+    expect((await harness.kept()).compaction).toBe(undefined);
+    expect(await harness.write()).toBe(undefined);
   },
-  async 'default.replication.factor'(stage) {
-    expect((await stage.newTopic('before')).replicationFactor).toBe(3);
-    await stage.ofCluster({ 'default.replication.factor': '2' });
-    expect((await stage.newTopic('after')).replicationFactor).toBe(2);
+  async 'default.replication.factor'(harness) {
+    expect((await harness.newTopic('before')).replicationFactor).toBe(3);
+    await harness.ofCluster({ 'default.replication.factor': '2' });
+    expect((await harness.newTopic('after')).replicationFactor).toBe(2);
   },
   async durability() {
-    const stage = await new ConfigStage(3).start();
+    const harness = await new ConfigHarness(3).start();
     const slowDisks = (isSlow: boolean): void => {
-      for (const { disk } of stage.cluster.nodes.slice(3)) {
+      for (const { disk } of harness.cluster.nodes.slice(3)) {
         const { latency } = disk.knobs;
         const sync = isSlow ? { msMin: 4_000, msMean: 0 } : { msMin: 0.5, msMean: 1 };
         disk.knobs = { ...disk.knobs, latency: { ...latency, sync } };
@@ -151,155 +151,155 @@ const plays: Readonly<Record<string, Play>> = {
     };
     slowDisks(true);
     // The request waits for the disks, but not longer than its deadline.
-    expect(await stage.write()).not.toBe(undefined);
+    expect(await harness.write()).not.toBe(undefined);
     slowDisks(false);
-    await stage.cluster.run(10_000);
-    await stage.setTopicConfigs({ durability: 'replicated' });
-    await stage.cluster.run(500);
+    await harness.cluster.run(10_000);
+    await harness.setTopicConfigs({ durability: 'replicated' });
+    await harness.cluster.run(500);
     slowDisks(true);
-    expect(await stage.write()).toBe(undefined);
+    expect(await harness.write()).toBe(undefined);
   },
-  async 'leader.election.round.ms'(stage) {
-    await stage.ofCluster({ 'leader.election.round.ms': String(24 * 60 * 60 * 1000) });
+  async 'leader.election.round.ms'(harness) {
+    await harness.ofCluster({ 'leader.election.round.ms': String(24 * 60 * 60 * 1000) });
     // A check with the old value may still run.
-    await stage.cluster.run(4_000);
-    stage.cluster.nodes[1]?.powerCut();
-    await stage.cluster.run(3_000);
-    stage.cluster.nodes[1]?.start();
-    stage.cluster.nodes[0]?.powerCut();
-    await stage.cluster.run(3_000);
-    stage.cluster.nodes[0]?.start();
-    await stage.cluster.run(15_000);
-    expect(await stage.partition()).toMatchObject({ inSync: [1, 2, 3] });
-    expect((await stage.partition()).leader).not.toBe(1);
-    await stage.ofCluster({ 'leader.election.round.ms': '100' });
-    await stage.cluster.run(1_000);
-    expect((await stage.partition()).leader).toBe(1);
+    await harness.cluster.run(4_000);
+    harness.cluster.nodes[1]?.powerCut();
+    await harness.cluster.run(3_000);
+    harness.cluster.nodes[1]?.start();
+    harness.cluster.nodes[0]?.powerCut();
+    await harness.cluster.run(3_000);
+    harness.cluster.nodes[0]?.start();
+    await harness.cluster.run(15_000);
+    expect(await harness.partition()).toMatchObject({ inSync: [1, 2, 3] });
+    expect((await harness.partition()).leader).not.toBe(1);
+    await harness.ofCluster({ 'leader.election.round.ms': '100' });
+    await harness.cluster.run(1_000);
+    expect((await harness.partition()).leader).toBe(1);
   },
-  async 'auto.replica.rebalance.delay.ms'(stage) {
+  async 'auto.replica.rebalance.delay.ms'(harness) {
     const assignments = Array.from({ length: 12 }, (_, at) => [brokerId((at % 2) + 1)]);
     const command = topicNamed('uneven', { partitionCount: undefined, replicationFactor: undefined, assignments });
-    await stage.cluster.call(2, 'TopicService/CreateTopic', create, { command, requestId: undefined });
+    await harness.cluster.call(2, 'TopicService/CreateTopic', create, { command, requestId: undefined });
     const topic = { by: 'name', name: 'uneven', topicId: undefined } as const;
     const isBalanced = async (): Promise<boolean> => {
-      const answer = await stage.cluster.call(2, 'TopicService/GetTopic', get, { topic, consistency: 'local' });
+      const answer = await harness.cluster.call(2, 'TopicService/GetTopic', get, { topic, consistency: 'local' });
       return answer.topic.partitions.some(({ replicas }) => replicas[0]?.brokerId === 3);
     };
-    await stage.cluster.run(10_000);
+    await harness.cluster.run(10_000);
     expect(await isBalanced()).toBe(false);
-    await stage.ofCluster({ 'auto.replica.rebalance.delay.ms': '1000' });
-    await stage.cluster.run(10_000);
+    await harness.ofCluster({ 'auto.replica.rebalance.delay.ms': '1000' });
+    await harness.cluster.run(10_000);
     expect(await isBalanced()).toBe(true);
   },
-  async 'leader.replication.throttled.rate'(stage) {
-    stage.cluster.nodes[2]?.powerCut();
-    await stage.cluster.run(4_000);
-    for (let count = 0; count < 40; count += 1) await stage.write(testBatch('x'.repeat(60_000)));
-    await stage.ofCluster({ 'leader.replication.throttled.rate': String(64 * 1024) });
+  async 'leader.replication.throttled.rate'(harness) {
+    harness.cluster.nodes[2]?.powerCut();
+    await harness.cluster.run(4_000);
+    for (let count = 0; count < 40; count += 1) await harness.write(testBatch('x'.repeat(60_000)));
+    await harness.ofCluster({ 'leader.replication.throttled.rate': String(64 * 1024) });
     // The rate of catch-up also depends on the rate of new records since its last adjustment.
-    await stage.cluster.run(30_000);
-    stage.cluster.nodes[2]?.start();
-    await stage.cluster.run(12_000);
-    expect((await stage.partition()).inSync).toEqual([1, 2]);
-    await stage.ofCluster({ 'leader.replication.throttled.rate': String(1024 ** 3) });
-    await stage.cluster.run(10_000);
-    expect((await stage.partition()).inSync).toEqual([1, 2, 3]);
+    await harness.cluster.run(30_000);
+    harness.cluster.nodes[2]?.start();
+    await harness.cluster.run(12_000);
+    expect((await harness.partition()).inSync).toEqual([1, 2]);
+    await harness.ofCluster({ 'leader.replication.throttled.rate': String(1024 ** 3) });
+    await harness.cluster.run(10_000);
+    expect((await harness.partition()).inSync).toEqual([1, 2, 3]);
   },
-  async 'max.message.bytes'(stage) {
+  async 'max.message.bytes'(harness) {
     const large = (): ReturnType<typeof testBatch> => testBatch('x'.repeat(2000));
-    expect(await stage.write(large())).toBe(undefined);
-    await stage.setTopicConfigs({ 'max.message.bytes': '1024' });
-    expect(await stage.write(large())).toBe('message-too-large');
+    expect(await harness.write(large())).toBe(undefined);
+    await harness.setTopicConfigs({ 'max.message.bytes': '1024' });
+    expect(await harness.write(large())).toBe('message-too-large');
   },
-  async 'message.timestamp.after.max.ms'(stage) {
+  async 'message.timestamp.after.max.ms'(harness) {
     const farAhead = 2_000_000_000_000;
-    expect(await stage.write(batchAt(farAhead))).toBe('invalid-timestamp');
-    await stage.setTopicConfigs({ 'message.timestamp.after.max.ms': String(Number.MAX_SAFE_INTEGER) });
-    expect(await stage.write(batchAt(farAhead))).toBe(undefined);
+    expect(await harness.write(batchAt(farAhead))).toBe('invalid-timestamp');
+    await harness.setTopicConfigs({ 'message.timestamp.after.max.ms': String(Number.MAX_SAFE_INTEGER) });
+    expect(await harness.write(batchAt(farAhead))).toBe(undefined);
   },
-  async 'message.timestamp.before.max.ms'(stage) {
-    expect(await stage.write(batchAt(1))).toBe(undefined);
-    await stage.setTopicConfigs({ 'message.timestamp.before.max.ms': '1000' });
-    expect(await stage.write(batchAt(1))).toBe('invalid-timestamp');
+  async 'message.timestamp.before.max.ms'(harness) {
+    expect(await harness.write(batchAt(1))).toBe(undefined);
+    await harness.setTopicConfigs({ 'message.timestamp.before.max.ms': '1000' });
+    expect(await harness.write(batchAt(1))).toBe('invalid-timestamp');
   },
-  async 'message.timestamp.type'(stage) {
-    await stage.write();
-    await stage.setTopicConfigs({ 'message.timestamp.type': 'log-append-time' });
-    await stage.write();
+  async 'message.timestamp.type'(harness) {
+    await harness.write();
+    await harness.setTopicConfigs({ 'message.timestamp.type': 'log-append-time' });
+    await harness.write();
     const kinds: (boolean | undefined)[] = [];
     for (const from of [0, 1]) {
-      const { ownedBatches } = await stage.fetch(1, 0, from);
+      const { ownedBatches } = await harness.fetch(1, 0, from);
       kinds.push(ownedBatches && new BatchHeader(ownedBatches).hasAppendTime);
     }
     expect(kinds).toEqual([false, true]);
   },
-  async 'min.insync.replicas'(stage) {
-    stage.cluster.nodes[2]?.powerCut();
-    await stage.cluster.run(4_000);
-    expect(await stage.write()).toBe(undefined);
-    await stage.setTopicConfigs({ 'min.insync.replicas': '3' });
-    expect(await stage.write()).toBe('not-enough-replicas');
-    await stage.setTopicConfigs({ 'min.insync.replicas': '1' });
-    expect(await stage.write()).toBe(undefined);
+  async 'min.insync.replicas'(harness) {
+    harness.cluster.nodes[2]?.powerCut();
+    await harness.cluster.run(4_000);
+    expect(await harness.write()).toBe(undefined);
+    await harness.setTopicConfigs({ 'min.insync.replicas': '3' });
+    expect(await harness.write()).toBe('not-enough-replicas');
+    await harness.setTopicConfigs({ 'min.insync.replicas': '1' });
+    expect(await harness.write()).toBe(undefined);
   },
-  async 'num.partitions'(stage) {
-    expect((await stage.newTopic('before')).partitionCount).toBe(1);
-    await stage.ofCluster({ 'num.partitions': '4' });
-    expect((await stage.newTopic('after')).partitionCount).toBe(4);
+  async 'num.partitions'(harness) {
+    expect((await harness.newTopic('before')).partitionCount).toBe(1);
+    await harness.ofCluster({ 'num.partitions': '4' });
+    expect((await harness.newTopic('after')).partitionCount).toBe(4);
   },
-  async 'retention.bytes'(stage) {
-    await stage.fillTwoFiles();
-    await stage.setTopicConfigs({ 'retention.bytes': '0' });
-    await stage.cluster.run(25_000);
-    expect((await stage.kept()).startOffset).toBeGreaterThan(0);
+  async 'retention.bytes'(harness) {
+    await harness.fillTwoFiles();
+    await harness.setTopicConfigs({ 'retention.bytes': '0' });
+    await harness.cluster.run(25_000);
+    expect((await harness.kept()).startOffset).toBeGreaterThan(0);
   },
-  async 'retention.ms'(stage) {
-    await stage.fillTwoFiles();
-    await stage.setTopicConfigs({ 'retention.ms': '1000' });
-    await stage.cluster.run(25_000);
-    expect((await stage.kept()).startOffset).toBeGreaterThan(0);
+  async 'retention.ms'(harness) {
+    await harness.fillTwoFiles();
+    await harness.setTopicConfigs({ 'retention.ms': '1000' });
+    await harness.cluster.run(25_000);
+    expect((await harness.kept()).startOffset).toBeGreaterThan(0);
   },
-  async 'segment.bytes'(stage) {
+  async 'segment.bytes'(harness) {
     const large = () => newBatch(batchOf([{ key: null, value: 'x'.repeat(600_000), timestampMs: 1 }]));
-    for (let count = 0; count < 2; count += 1) await stage.write(large());
-    expect((await stage.kept()).segmentCount).toBe(1);
-    await stage.setTopicConfigs({ 'segment.bytes': String(1024 * 1024) });
-    for (let count = 0; count < 3; count += 1) await stage.write(large());
-    expect((await stage.kept()).segmentCount).toBeGreaterThan(2);
+    for (let count = 0; count < 2; count += 1) await harness.write(large());
+    expect((await harness.kept()).segmentCount).toBe(1);
+    await harness.setTopicConfigs({ 'segment.bytes': String(1024 * 1024) });
+    for (let count = 0; count < 3; count += 1) await harness.write(large());
+    expect((await harness.kept()).segmentCount).toBeGreaterThan(2);
   },
-  async 'segment.ms'(stage) {
-    for (const timestampMs of [1, 5_000]) await stage.write(batchAt(timestampMs));
-    expect((await stage.kept()).segmentCount).toBe(1);
-    await stage.setTopicConfigs({ 'segment.ms': '1000' });
-    await stage.write(batchAt(10_000));
-    expect((await stage.kept()).segmentCount).toBe(2);
+  async 'segment.ms'(harness) {
+    for (const timestampMs of [1, 5_000]) await harness.write(batchAt(timestampMs));
+    expect((await harness.kept()).segmentCount).toBe(1);
+    await harness.setTopicConfigs({ 'segment.ms': '1000' });
+    await harness.write(batchAt(10_000));
+    expect((await harness.kept()).segmentCount).toBe(2);
   },
   async 'unclean.leader.election.enable'() {
-    const stage = await new ConfigStage(3).start();
-    await stage.setTopicConfigs({ 'min.insync.replicas': '1' });
-    const [, , , first, second, third] = stage.cluster.nodes;
+    const harness = await new ConfigHarness(3).start();
+    await harness.setTopicConfigs({ 'min.insync.replicas': '1' });
+    const [, , , first, second, third] = harness.cluster.nodes;
     second?.powerCut();
     third?.powerCut();
-    await stage.cluster.run(4_000);
-    expect(await stage.write()).toBe(undefined);
+    await harness.cluster.run(4_000);
+    expect(await harness.write()).toBe(undefined);
     // The remaining broker does not have the last record.
     first?.powerCut();
     second?.start();
-    await stage.cluster.run(15_000);
-    expect((await stage.partition()).leader).toBe(undefined);
-    await stage.setTopicConfigs({ 'unclean.leader.election.enable': 'true' });
-    await stage.cluster.run(8_000);
-    expect((await stage.partition()).leader).toBe(5);
+    await harness.cluster.run(15_000);
+    expect((await harness.partition()).leader).toBe(undefined);
+    await harness.setTopicConfigs({ 'unclean.leader.election.enable': 'true' });
+    await harness.cluster.run(8_000);
+    expect((await harness.partition()).leader).toBe(5);
   },
 };
 
 test('expired records are deleted on every replica, also without new writes', async () => {
-  const stage = await new ConfigStage().start();
-  await stage.write(batchAt(1));
-  await stage.setTopicConfigs({ 'retention.ms': '1000' });
-  await stage.cluster.run(35_000);
+  const harness = await new ConfigHarness().start();
+  await harness.write(batchAt(1));
+  await harness.setTopicConfigs({ 'retention.ms': '1000' });
+  await harness.cluster.run(35_000);
   const request = { brokerId: undefined, topic: 'orders', omitLogs: false };
-  const brokers = await stage.cluster.call(2, 'ClusterService/DescribeLogDirs', logDirs, request);
+  const brokers = await harness.cluster.call(2, 'ClusterService/DescribeLogDirs', logDirs, request);
   const logs = brokers.flatMap((broker) => broker.logDirs.flatMap((directory) => directory.logs));
   const nothing = { startOffset: 1, endOffset: 1, sizeBytes: 0, segmentCount: 1 };
   expect(logs).toMatchObject([nothing, nothing, nothing]);
@@ -318,7 +318,7 @@ const seenElsewhere = [
 ];
 
 test.each(Object.entries(plays))('config %s applies while nodes run', async (_name, play) => {
-  await play(await new ConfigStage().start());
+  await play(await new ConfigHarness().start());
 });
 
 test('every config documented as dynamic is tested', () => {

@@ -45,7 +45,7 @@ export interface RandomRunResult {
 export function runRandomly(seed: number, actionsMax: number, observe?: Observe): RandomRunResult {
   const run = new RandomRun(seed, observe);
   for (let action = 0; action < actionsMax; action += 1) run.act();
-  run.endInPeace();
+  run.finishWithoutFaults();
   return { steps: run.steps, reached: run.reached };
 }
 
@@ -138,7 +138,7 @@ class RandomRun {
     }
   }
 
-  endInPeace(): void {
+  finishWithoutFaults(): void {
     const cluster = this.#cluster;
     const { controller } = cluster;
     cluster.isPrompt = true;

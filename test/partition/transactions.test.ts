@@ -64,32 +64,32 @@ class Transactions {
 }
 
 test('T2: the last stable offset is the first offset of the oldest open transaction', () => {
-  const stage = new Transactions(3);
-  stage.cluster.write('plain');
-  stage.write(1, 0);
-  stage.write(2, 0);
-  stage.write(1, 1);
-  const stable = (): number[] => stage.cluster.replicas.map(({ view }) => view.lastStableOffset);
-  stage.cluster.run(100);
+  const harness = new Transactions(3);
+  harness.cluster.write('plain');
+  harness.write(1, 0);
+  harness.write(2, 0);
+  harness.write(1, 1);
+  const stable = (): number[] => harness.cluster.replicas.map(({ view }) => view.lastStableOffset);
+  harness.cluster.run(100);
   expect(stable()).toEqual([1, 1, 1]);
-  stage.end(1);
-  stage.cluster.run(100);
+  harness.end(1);
+  harness.cluster.run(100);
   expect(stable()).toEqual([2, 2, 2]);
-  stage.end(2, { outcome: 'abort' });
-  stage.cluster.run(100);
+  harness.end(2, { outcome: 'abort' });
+  harness.cluster.run(100);
   expect(stable()).toEqual([6, 6, 6]);
 });
 
 test('a consumer of committed records reads up to the last stable offset, and gets the aborted transactions', () => {
-  const stage = new Transactions();
-  const { cluster } = stage;
+  const harness = new Transactions();
+  const { cluster } = harness;
   const leader = cluster.leader();
-  stage.write(1, 0);
+  harness.write(1, 0);
   const waiting = cluster.fetch(leader, offset(0), { isolation: 'read-committed', deadlineMs: 5000 });
   expect(leader.answerTo(waiting)).toBe(undefined);
   const all = cluster.fetch(leader, offset(0), { isolation: 'read-uncommitted' });
   expect(leader.answerTo(all)).toMatchObject({ upTo: 1, lastStableOffset: 0 });
-  stage.end(1, { outcome: 'abort' });
+  harness.end(1, { outcome: 'abort' });
   expect(leader.answerTo(waiting)).toMatchObject({ upTo: 2, lastStableOffset: 2 });
   const { transactions } = leader.view;
   expect(transactions.abortedBetween(offset(0), offset(2))).toEqual([{ producerId: 1, firstOffset: 0 }]);
@@ -138,27 +138,29 @@ test('T5: a verification from an earlier leader epoch is not valid', () => {
 });
 
 test('T4: a marker for an earlier transaction, or from a replaced coordinator, does not end a transaction', () => {
-  const stage = new Transactions();
-  stage.write(1, 0);
-  expect(stage.end(1, { coordinatorEpoch: 5 })).toMatchObject({ type: 'produce-done' });
-  stage.write(1, 1);
+  const harness = new Transactions();
+  harness.write(1, 0);
+  expect(harness.end(1, { coordinatorEpoch: 5 })).toMatchObject({ type: 'produce-done' });
+  harness.write(1, 1);
   const other = { type: 'other-transaction', transactionStart: 2 };
-  expect(stage.end(1, { start: offset(0), coordinatorEpoch: 5 })).toMatchObject({ problem: other });
+  expect(harness.end(1, { start: offset(0), coordinatorEpoch: 5 })).toMatchObject({ problem: other });
   const replaced = { type: 'fenced-coordinator', coordinatorEpoch: 5 };
-  expect(stage.end(1, { coordinatorEpoch: 4 })).toMatchObject({ problem: replaced });
+  expect(harness.end(1, { coordinatorEpoch: 4 })).toMatchObject({ problem: replaced });
   // The id 13 has the same coordinator as the id 1, and the id 2 has another coordinator.
-  expect(stage.end(13, { coordinatorEpoch: 4 })).toMatchObject({ problem: replaced });
-  expect(stage.end(2, { coordinatorEpoch: 4 })).toMatchObject({ type: 'produce-done' });
-  expect(stage.cluster.leader().view.transactions.openTransactions).toMatchObject([{ producerId: 1, firstOffset: 2 }]);
+  expect(harness.end(13, { coordinatorEpoch: 4 })).toMatchObject({ problem: replaced });
+  expect(harness.end(2, { coordinatorEpoch: 4 })).toMatchObject({ type: 'produce-done' });
+  expect(harness.cluster.leader().view.transactions.openTransactions).toMatchObject([
+    { producerId: 1, firstOffset: 2 },
+  ]);
 });
 
 test('a new epoch of a producer waits until its earlier transaction has ended, and fences the earlier epoch', () => {
-  const stage = new Transactions();
-  stage.write(1, 0, 3);
-  expect(stage.write(1, 0, 4)).toMatchObject({ problem: { type: 'transaction-ending' } });
-  expect(stage.write(1, 1, 2)).toMatchObject({ problem: { type: 'fenced-producer-epoch', producerEpoch: 3 } });
-  stage.end(1, { epoch: 4, outcome: 'abort' });
-  expect(stage.write(1, 0, 4)).toMatchObject({ type: 'produce-done' });
+  const harness = new Transactions();
+  harness.write(1, 0, 3);
+  expect(harness.write(1, 0, 4)).toMatchObject({ problem: { type: 'transaction-ending' } });
+  expect(harness.write(1, 1, 2)).toMatchObject({ problem: { type: 'fenced-producer-epoch', producerEpoch: 3 } });
+  harness.end(1, { epoch: 4, outcome: 'abort' });
+  expect(harness.write(1, 0, 4)).toMatchObject({ type: 'produce-done' });
 });
 
 test('T8: a producer with an open transaction is never evicted', () => {
@@ -172,24 +174,24 @@ test('T8: a producer with an open transaction is never evicted', () => {
 });
 
 test('records of an open transaction cannot be deleted', () => {
-  const stage = new Transactions();
-  stage.cluster.write('plain');
-  stage.write(1, 0);
-  stage.cluster.write('plain');
-  const leader = stage.cluster.leader();
-  const refused = leader.answerTo(stage.cluster.deleteRecords(leader, offset(2)));
+  const harness = new Transactions();
+  harness.cluster.write('plain');
+  harness.write(1, 0);
+  harness.cluster.write('plain');
+  const leader = harness.cluster.leader();
+  const refused = leader.answerTo(harness.cluster.deleteRecords(leader, offset(2)));
   expect(refused).toMatchObject({ problem: { type: 'offset-out-of-range', highWatermark: 1 } });
-  expect(leader.answerTo(stage.cluster.deleteRecords(leader, undefined))).toMatchObject({ logStartOffset: 1 });
+  expect(leader.answerTo(harness.cluster.deleteRecords(leader, undefined))).toMatchObject({ logStartOffset: 1 });
   leader.step({ type: 'retention', before: offset(3) });
   expect(leader.view.logStartOffset).toBe(1);
 });
 
 test('a partition stores only the latest aborted transactions, and knows from which offset on they are complete', () => {
-  const stage = new Transactions(1, { abortedTransactionsMax: 4 });
-  const { cluster } = stage;
+  const harness = new Transactions(1, { abortedTransactionsMax: 4 });
+  const { cluster } = harness;
   for (let id = 1; id <= 7; id += 1) {
-    stage.write(id, 0);
-    stage.end(id, { outcome: 'abort' });
+    harness.write(id, 0);
+    harness.end(id, { outcome: 'abort' });
   }
   const { transactions } = cluster.leader().view;
   // Each transaction has one record and one marker.

@@ -32,7 +32,7 @@ interface Exports {
 }
 
 const acksAll = -1;
-const toldAtOnce = 1000;
+const recordsPerReport = 1000;
 
 export async function makeTopic({ endpoints, topic, options }: ClientPlan): Promise<void> {
   const { Admin } = await importPeer<Exports>('@platformatic/kafka');
@@ -72,8 +72,8 @@ export async function openLogClient({ endpoints, topic, options }: ClientPlan): 
         let read = 0;
         for await (const { value } of stream) {
           read += 1;
-          if (read % toldAtOnce === 0) onRecords(toldAtOnce, () => value.toString());
-          if (read === options['stored'] || (read % toldAtOnce === 0 && isOver())) break;
+          if (read % recordsPerReport === 0) onRecords(recordsPerReport, () => value.toString());
+          if (read === options['stored'] || (read % recordsPerReport === 0 && isOver())) break;
         }
         await stream.close();
       }

@@ -49,7 +49,7 @@ interface Exports {
   jetstreamManager(connection: Connection): Promise<Manager>;
 }
 
-const toldAtOnce = 1000;
+const recordsPerReport = 1000;
 /** The bench tool of NATS uses the same interval. */
 const ackInterval = 500;
 
@@ -100,8 +100,8 @@ export async function openLogClient({
         let read = 0;
         for await (const { data } of messages) {
           read += 1;
-          if (read % toldAtOnce === 0) onRecords(toldAtOnce, () => Buffer.from(data).toString());
-          if (read === options['stored'] || (read % toldAtOnce === 0 && isOver())) break;
+          if (read % recordsPerReport === 0) onRecords(recordsPerReport, () => Buffer.from(data).toString());
+          if (read === options['stored'] || (read % recordsPerReport === 0 && isOver())) break;
         }
         await messages.close();
       }

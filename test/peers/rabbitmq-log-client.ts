@@ -25,7 +25,7 @@ interface Exports {
   readonly Offset: { first(): unknown };
 }
 
-const toldAtOnce = 1000;
+const recordsPerReport = 1000;
 /** Maximum number of entries in one message to the broker. The default of 100 is slower. */
 const maxChunkLength = 1000;
 
@@ -92,8 +92,8 @@ export async function openLogClient({ endpoints, topic, options }: ClientPlan): 
         const from = { stream: topic, offset: exports.Offset.first() };
         const consumer = await client.declareConsumer(from, ({ content }) => {
           read += 1;
-          if (read % toldAtOnce === 0) onRecords(toldAtOnce, () => content.toString());
-          if (read === options['stored'] || (read % toldAtOnce === 0 && isOver())) end();
+          if (read % recordsPerReport === 0) onRecords(recordsPerReport, () => content.toString());
+          if (read === options['stored'] || (read % recordsPerReport === 0 && isOver())) end();
         });
         await isRead;
         await consumer.close();

@@ -40,7 +40,7 @@ interface Workload {
 }
 
 /** Number of unacknowledged bytes. `make bench` has the same number, in batches of the same size. */
-const underWayBytes = 2 * 1024 * 1024;
+const inFlightBytes = 2 * 1024 * 1024;
 const atOnceBytes = 128 * 1024;
 const storedRecords = 500_000;
 
@@ -48,7 +48,7 @@ function produce(recordBytes: number): Workload['measure'] {
   return async ({ cluster, loadProcesses, times }, topic) => {
     const plan = await cluster.makeTopic(topic);
     const measured = await findSustainableRun((share) => {
-      const lanes = Math.ceil((underWayBytes * share) / atOnceBytes);
+      const lanes = Math.ceil((inFlightBytes * share) / atOnceBytes);
       const recordsAtOnce = Math.floor(atOnceBytes / recordBytes);
       const load = { type: 'flood', lanes, recordsAtOnce, recordBytes } as const;
       return loadProcesses.run([{ client: { ...plan, topic }, load }], cluster.pids, times);

@@ -10,7 +10,7 @@ import { decideManyReplyCodec, decideManyRequestCodec } from '../../src/wire/int
 import { countOne } from './producer-id-counter.ts';
 
 /** A voter whose replies the test controls. */
-class Stage {
+class Harness {
   /** Request ids of each message, over all streams. */
   readonly messages: (readonly string[])[] = [];
   readonly outcomes = new Map<string, CommandOutcome['type']>();
@@ -101,92 +101,92 @@ class Stage {
 }
 
 test('commands of one turn share a message, and each gets its own answer', async () => {
-  const stage = new Stage();
-  stage.ask('a', 'b');
-  expect(stage.messages).toEqual([]);
-  await stage.endTurn();
-  stage.ask('c');
-  await stage.endTurn();
-  expect(stage.messages).toEqual([['a', 'b'], ['c']]);
-  await stage.answer('outcome-unknown', 'not-served');
-  expect([...stage.outcomes]).toEqual([
+  const harness = new Harness();
+  harness.ask('a', 'b');
+  expect(harness.messages).toEqual([]);
+  await harness.endTurn();
+  harness.ask('c');
+  await harness.endTurn();
+  expect(harness.messages).toEqual([['a', 'b'], ['c']]);
+  await harness.answer('outcome-unknown', 'not-served');
+  expect([...harness.outcomes]).toEqual([
     ['a', 'outcome-unknown'],
     ['b', 'not-served'],
   ]);
 });
 
 test('the number of commands per message and the number of messages in flight are limited', async () => {
-  const stage = new Stage();
-  stage.ask(...Array.from({ length: 300 }, (_, at) => `${at}`));
-  await stage.endTurn();
-  expect(stage.messages.map(({ length }) => length)).toEqual([256, 44]);
+  const harness = new Harness();
+  harness.ask(...Array.from({ length: 300 }, (_, at) => `${at}`));
+  await harness.endTurn();
+  expect(harness.messages.map(({ length }) => length)).toEqual([256, 44]);
   for (let turn = 0; turn < 20; turn += 1) {
-    stage.ask(`turn ${turn}`);
-    await stage.endTurn();
+    harness.ask(`turn ${turn}`);
+    await harness.endTurn();
   }
-  expect(stage.messages).toHaveLength(16);
-  await stage.answer('not-served');
-  expect(stage.messages.at(-1)).toEqual(['turn 14', 'turn 15', 'turn 16', 'turn 17', 'turn 18', 'turn 19']);
+  expect(harness.messages).toHaveLength(16);
+  await harness.answer('not-served');
+  expect(harness.messages.at(-1)).toEqual(['turn 14', 'turn 15', 'turn 16', 'turn 17', 'turn 18', 'turn 19']);
 });
 
 test('a command without stream credit waits for it', async () => {
-  const stage = new Stage();
-  stage.creditBytes = 0;
-  stage.ask('a');
-  await stage.endTurn();
-  expect(stage.messages).toEqual([]);
-  await stage.giveCredit(100);
-  expect(stage.messages).toEqual([['a']]);
+  const harness = new Harness();
+  harness.creditBytes = 0;
+  harness.ask('a');
+  await harness.endTurn();
+  expect(harness.messages).toEqual([]);
+  await harness.giveCredit(100);
+  expect(harness.messages).toEqual([['a']]);
 });
 
 test('when the stream ends, sent commands have an unknown outcome, unsent ones had no effect, and a new stream opens', async () => {
-  const stage = new Stage();
-  stage.ask('sent');
-  await stage.endTurn();
-  stage.creditBytes = 0;
-  stage.ask('waits');
-  await stage.endTurn();
-  await stage.end();
-  expect([...stage.outcomes]).toEqual([
+  const harness = new Harness();
+  harness.ask('sent');
+  await harness.endTurn();
+  harness.creditBytes = 0;
+  harness.ask('waits');
+  await harness.endTurn();
+  await harness.end();
+  expect([...harness.outcomes]).toEqual([
     ['sent', 'outcome-unknown'],
     ['waits', 'not-served'],
   ]);
-  stage.creditBytes = 100;
-  stage.ask('later');
-  await stage.endTurn();
-  expect([stage.streamCount, stage.messages]).toEqual([2, [['sent'], ['later']]]);
+  harness.creditBytes = 100;
+  harness.ask('later');
+  await harness.endTurn();
+  expect([harness.streamCount, harness.messages]).toEqual([2, [['sent'], ['later']]]);
 });
 
 test('a voter that does not answer in time is left, and the next command uses another stream', async () => {
-  const stage = new Stage();
-  expect(await stage.expireReplyTimer()).toBe(false);
-  stage.ask('answered');
-  await stage.endTurn();
-  await stage.answer('not-served');
-  expect(await stage.expireReplyTimer()).toBe(false);
-  stage.ask('first');
-  await stage.endTurn();
-  stage.ask('second');
-  await stage.endTurn();
-  await stage.answer('not-served');
-  expect(await stage.expireReplyTimer()).toBe(true);
-  expect(stage.outcomes.get('second')).toBe('outcome-unknown');
-  stage.ask('later');
-  await stage.endTurn();
-  expect(stage.streamCount).toBe(2);
-  await stage.answer('not-served');
-  expect(stage.outcomes.get('later')).toBe('not-served');
+  const harness = new Harness();
+  expect(await harness.expireReplyTimer()).toBe(false);
+  harness.ask('answered');
+  await harness.endTurn();
+  await harness.answer('not-served');
+  expect(await harness.expireReplyTimer()).toBe(false);
+  harness.ask('first');
+  await harness.endTurn();
+  harness.ask('second');
+  await harness.endTurn();
+  await harness.answer('not-served');
+  expect(await harness.expireReplyTimer()).toBe(true);
+  expect(harness.outcomes.get('second')).toBe('outcome-unknown');
+  harness.ask('later');
+  await harness.endTurn();
+  expect(harness.streamCount).toBe(2);
+  await harness.answer('not-served');
+  expect(harness.outcomes.get('later')).toBe('not-served');
 });
 
 test('after an unreadable or incomplete answer, the outcome of the other commands is unknown', async () => {
-  const stage = new Stage();
-  stage.ask('a', 'b');
-  await stage.endTurn();
-  await stage.answer('not-served');
-  stage.ask('c');
-  await stage.endTurn();
-  await stage.receive(Uint8Array.of(7, 7, 7));
-  expect([...stage.outcomes]).toEqual([
+  const harness = new Harness();
+  harness.ask('a', 'b');
+  await harness.endTurn();
+  await harness.answer('not-served');
+  harness.ask('c');
+  await harness.endTurn();
+  await harness.receive(Uint8Array.of(7, 7, 7));
+  expect([...harness.outcomes]).toEqual([
     ['a', 'not-served'],
     ['b', 'outcome-unknown'],
     ['c', 'outcome-unknown'],

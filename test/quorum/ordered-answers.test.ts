@@ -11,7 +11,7 @@ import { acceptInOrder, requestsWaitingMax } from '../../src/quorum/control-serv
 type Answer = Result<OwnedParts, Status>;
 
 /** A stream with requests that the test answers. */
-class Stage {
+class Harness {
   readonly sent: number[] = [];
   readonly faults: unknown[] = [];
   releasedBytes = 0;
@@ -74,70 +74,70 @@ async function settled(): Promise<void> {
 }
 
 test('responses are sent in request order, whichever request completes first', async () => {
-  const stage = new Stage();
-  stage.ask(1, 2, 3);
-  await stage.answer(3);
-  await stage.answer(2);
-  expect(stage.sent).toEqual([]);
-  await stage.answer(1);
-  expect(stage.sent).toEqual([1, 2, 3]);
+  const harness = new Harness();
+  harness.ask(1, 2, 3);
+  await harness.answer(3);
+  await harness.answer(2);
+  expect(harness.sent).toEqual([]);
+  await harness.answer(1);
+  expect(harness.sent).toEqual([1, 2, 3]);
 });
 
 test('a request releases its credit when its response is sent, and not before', async () => {
-  const stage = new Stage();
-  stage.ask(1, 2);
-  await stage.answer(2);
-  expect(stage.releasedBytes).toBe(0);
-  stage.creditBytes = 0;
-  await stage.answer(1);
-  expect([stage.sent, stage.releasedBytes]).toEqual([[], 0]);
-  stage.creditBytes = 1;
-  stage.handlers.onCredit();
-  expect([stage.sent, stage.releasedBytes]).toEqual([[1, 2], 6]);
+  const harness = new Harness();
+  harness.ask(1, 2);
+  await harness.answer(2);
+  expect(harness.releasedBytes).toBe(0);
+  harness.creditBytes = 0;
+  await harness.answer(1);
+  expect([harness.sent, harness.releasedBytes]).toEqual([[], 0]);
+  harness.creditBytes = 1;
+  harness.handlers.onCredit();
+  expect([harness.sent, harness.releasedBytes]).toEqual([[1, 2], 6]);
 });
 
 test('the first rejected request ends the stream after earlier responses and drops later ones', async () => {
-  const stage = new Stage();
-  stage.ask(1, 2, 3);
-  await stage.answer(3);
-  await stage.answer(2, refused(statusOf('aborted', 'unknown outcome')));
-  expect(stage.closedAs).toBeUndefined();
-  await stage.answer(1);
-  expect(stage.sent).toEqual([1]);
-  expect(stage.closedAs).toMatchObject({ name: 'aborted' });
+  const harness = new Harness();
+  harness.ask(1, 2, 3);
+  await harness.answer(3);
+  await harness.answer(2, refused(statusOf('aborted', 'unknown outcome')));
+  expect(harness.closedAs).toBeUndefined();
+  await harness.answer(1);
+  expect(harness.sent).toEqual([1]);
+  expect(harness.closedAs).toMatchObject({ name: 'aborted' });
 });
 
 test('a caller that ends its requests gets all responses and then an OK status', async () => {
-  const stage = new Stage();
-  stage.ask(1);
-  stage.handlers.onEnd();
-  expect(stage.closedAs).toBeUndefined();
-  await stage.answer(1);
-  expect([stage.sent, stage.closedAs?.name]).toEqual([[1], 'ok']);
+  const harness = new Harness();
+  harness.ask(1);
+  harness.handlers.onEnd();
+  expect(harness.closedAs).toBeUndefined();
+  await harness.answer(1);
+  expect([harness.sent, harness.closedAs?.name]).toEqual([[1], 'ok']);
 });
 
 test('requests beyond the limit end the stream and are not started', () => {
-  const stage = new Stage();
-  for (let request = 0; request < requestsWaitingMax; request += 1) stage.ask(1);
-  expect(stage.closedAs).toBeUndefined();
-  stage.ask(1);
-  expect(stage.closedAs).toMatchObject({ name: 'resource-exhausted' });
+  const harness = new Harness();
+  for (let request = 0; request < requestsWaitingMax; request += 1) harness.ask(1);
+  expect(harness.closedAs).toBeUndefined();
+  harness.ask(1);
+  expect(harness.closedAs).toMatchObject({ name: 'resource-exhausted' });
 });
 
 test('a fault is reported and ends the stream, and no response follows', async () => {
-  const stage = new Stage();
-  stage.ask(1, 2);
-  await stage.fail(1, new Error('the disk is gone'));
-  expect(stage.faults).toHaveLength(1);
-  expect(stage.closedAs).toMatchObject({ name: 'internal' });
-  await stage.answer(2);
-  expect(stage.sent).toEqual([]);
+  const harness = new Harness();
+  harness.ask(1, 2);
+  await harness.fail(1, new Error('the disk is gone'));
+  expect(harness.faults).toHaveLength(1);
+  expect(harness.closedAs).toMatchObject({ name: 'internal' });
+  await harness.answer(2);
+  expect(harness.sent).toEqual([]);
 });
 
 test('responses to a disconnected caller are dropped', async () => {
-  const stage = new Stage();
-  stage.ask(1);
-  stage.handlers.onClose(statusOf('cancelled', 'gone'));
-  await stage.answer(1);
-  expect([stage.sent, stage.closedAs]).toEqual([[], undefined]);
+  const harness = new Harness();
+  harness.ask(1);
+  harness.handlers.onClose(statusOf('cancelled', 'gone'));
+  await harness.answer(1);
+  expect([harness.sent, harness.closedAs]).toEqual([[], undefined]);
 });

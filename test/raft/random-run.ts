@@ -50,7 +50,7 @@ export function randomBelow(seed: number): (bound: number) => number {
 export function runRandomly(seed: number, actionsMax: number): RandomRunResult {
   const run = new RandomRun(seed);
   for (let action = 0; action < actionsMax; action += 1) run.act();
-  run.endInPeace();
+  run.finishWithoutFaults();
   return { steps: run.steps, reached: run.reached };
 }
 
@@ -122,7 +122,7 @@ class RandomRun {
     }
   }
 
-  endInPeace(): void {
+  finishWithoutFaults(): void {
     const cluster = this.#cluster;
     cluster.reconnectAll();
     for (const voter of cluster.voters) {

@@ -77,13 +77,13 @@ class ManualClock implements Clock {
   }
 }
 
-interface Stage {
+interface Harness {
   readonly manualClock: ManualClock;
   readonly time: LiveTime;
   readonly ports: ProcessPorts;
 }
 
-async function stage(): Promise<Stage> {
+async function harness(): Promise<Harness> {
   const simulation = new Simulation({ seed: 1 });
   const manualClock = new ManualClock();
   const time = new LiveTime({ world: simulation.world, clock: manualClock, onProblem });
@@ -96,7 +96,7 @@ async function stage(): Promise<Stage> {
 
 describe('live time', () => {
   test('a scheduled action runs at its time, and not before', async () => {
-    const { manualClock, ports } = await stage();
+    const { manualClock, ports } = await harness();
     const heard: string[] = [];
     for (const delayMs of [30, 10]) ports.clock.callAfterMs(delayMs, () => void heard.push(`after ${delayMs}`));
     await manualClock.pass(9);
@@ -108,7 +108,7 @@ describe('live time', () => {
   });
 
   test('an external caller sees the current time, and schedules from there', async () => {
-    const { manualClock, time, ports } = await stage();
+    const { manualClock, time, ports } = await harness();
     const clock = time.clockOf(ports);
     const beforeMs = clock.monotonicMs();
     await manualClock.pass(400);
@@ -123,7 +123,7 @@ describe('live time', () => {
   });
 
   test('simulated time stops while the thread is blocked, so no session expires', async () => {
-    const { manualClock, time, ports } = await stage();
+    const { manualClock, time, ports } = await harness();
     const clock = time.clockOf(ports);
     const startMs = clock.monotonicMs();
     let beats = 0;
@@ -140,7 +140,7 @@ describe('live time', () => {
   });
 
   test('in fast mode the world does not wait, and real time continues afterwards', async () => {
-    const { manualClock, time, ports } = await stage();
+    const { manualClock, time, ports } = await harness();
     let isSo = false;
     ports.clock.callAfterMs(5_000, () => (isSo = true));
     expect(await time.fastForwardUntil(() => isSo, 4_000)).toBe(false);
@@ -155,7 +155,7 @@ describe('live time', () => {
   });
 
   test('a stopped world keeps no timer', async () => {
-    const { manualClock, time, ports } = await stage();
+    const { manualClock, time, ports } = await harness();
     ports.clock.callAfterMs(50, () => expect.unreachable());
     await wait(5);
     expect(manualClock.timers).toBe(1);

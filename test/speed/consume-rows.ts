@@ -16,8 +16,8 @@ function tail(count: number): Measurement {
   return {
     what: `consume, new records, 100 B, ${consumers(count)}`,
     nodes: 1,
-    async run(stage) {
-      const { cluster, loadProcesses, times } = stage;
+    async run(harness) {
+      const { cluster, loadProcesses, times } = harness;
       const measured = await cluster.withTopic({ replicas: 1, partitions: 1 }, (topic) => {
         const on = { cluster, topic };
         return loadProcesses.run(
@@ -27,7 +27,7 @@ function tail(count: number): Measurement {
         );
       });
       const figure = ratesOf(measured, [...measured.rates.keys()].slice(0, count));
-      return [{ figure, limit: limitOf(stage.limits, count), residentBytes: measured.servers.residentBytesMax }];
+      return [{ figure, limit: limitOf(harness.limits, count), residentBytes: measured.servers.residentBytesMax }];
     },
   };
 }
@@ -36,12 +36,12 @@ function catchUp(count: number, oneByOne: boolean): Measurement {
   return {
     what: `consume, stored records, 100 B, ${consumers(count)}, ${oneByOne ? 'for await' : 'batches'}`,
     nodes: 1,
-    run: (stage) => readStored(stage, count, oneByOne),
+    run: (harness) => readStored(harness, count, oneByOne),
   };
 }
 
-async function readStored(stage: MeasurementContext, count: number, oneByOne: boolean): Promise<readonly Row[]> {
-  const { cluster, loadProcesses, times, limits } = stage;
+async function readStored(harness: MeasurementContext, count: number, oneByOne: boolean): Promise<readonly Row[]> {
+  const { cluster, loadProcesses, times, limits } = harness;
   const configs = { 'retention.bytes': -1 };
   const measured = await cluster.withTopic({ replicas: 1, partitions: 1, configs }, async (topic) => {
     await cluster.fill(topic, storedBytes);

@@ -12,15 +12,15 @@ function alone(replicas: Replicas): Measurement {
   return {
     what: `latency, RF ${replicas}, flushed on all, one in flight`,
     nodes: replicas,
-    async run(stage) {
-      const { cluster, loadProcesses, times } = stage;
+    async run(harness) {
+      const { cluster, loadProcesses, times } = harness;
       const measured = await cluster.withTopic({ replicas, partitions: 1 }, (topic) =>
         loadProcesses.run([sends({ cluster, topic }, 1)], cluster.pids, times),
       );
       const [latencies] = measured.latencies;
       return latencies === undefined
         ? []
-        : [{ figure: figureOfLatencies(latencies), latencies, limit: limitOf(stage, replicas) }];
+        : [{ figure: figureOfLatencies(latencies), latencies, limit: limitOf(harness, replicas) }];
     },
   };
 }
@@ -29,16 +29,16 @@ function atShare(replicas: Replicas, share: number): Measurement {
   return {
     what: `latency, RF ${replicas}, flushed on all, at ${share * 100} % of the maximum`,
     nodes: replicas,
-    async run(stage) {
-      let { rate, measured } = await loadedTo(stage, { replicas, share });
+    async run(harness) {
+      let { rate, measured } = await loadedTo(harness, { replicas, share });
       // The machine has become slower since the measurement of the maximum, so the current rate is the new maximum.
       for (let left = attemptsMax - 1; left > 0 && !keepsUp(measured); left -= 1) {
-        stage.known.set(nameOfMaximum(replicas), Promise.resolve(ratesOf(measured, [0])));
-        ({ rate, measured } = await loadedTo(stage, { replicas, share }));
+        harness.known.set(nameOfMaximum(replicas), Promise.resolve(ratesOf(measured, [0])));
+        ({ rate, measured } = await loadedTo(harness, { replicas, share }));
       }
       return measured.latencies.map((latencies, job): Row => {
         const of = job === 0 ? `acknowledged, ${Math.round(rate)} records/s` : 'read by a consumer';
-        return { of, figure: figureOfLatencies(latencies), latencies, limit: limitOf(stage, replicas) };
+        return { of, figure: figureOfLatencies(latencies), latencies, limit: limitOf(harness, replicas) };
       });
     },
   };
@@ -51,12 +51,12 @@ const attemptsMax = 3;
 const keepsUp = ({ latencies }: LoadResult): boolean => (latencies[0]?.at(0.5) ?? Infinity) <= dueMsMax;
 
 async function loadedTo(
-  stage: MeasurementContext,
+  harness: MeasurementContext,
   { replicas, share }: { readonly replicas: Replicas; readonly share: number },
 ): Promise<{ readonly rate: number; readonly measured: LoadResult }> {
-  const { cluster, loadProcesses, times, known } = stage;
+  const { cluster, loadProcesses, times, known } = harness;
   const name = nameOfMaximum(replicas);
-  const maximum = known.get(name) ?? findMaximum(stage, replicas);
+  const maximum = known.get(name) ?? findMaximum(harness, replicas);
   known.set(name, maximum);
   const rate = (await maximum).median * share;
   if (rate < 1) throw new Error('there is no maximum: nothing was read in most of its seconds');

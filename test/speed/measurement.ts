@@ -20,5 +20,5 @@ export interface Measurement {
   readonly what: string;
   /** Number of nodes in the cluster for this row. */
   readonly nodes: 1 | 3;
-  readonly run: (stage: MeasurementContext) => Promise<readonly Row[]>;
+  readonly run: (harness: MeasurementContext) => Promise<readonly Row[]>;
 }

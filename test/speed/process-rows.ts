@@ -74,9 +74,9 @@ const idleMemory: Measurement = {
 const failover: Measurement = {
   what: 'failover: from kill -9 of the leader to the next acknowledged record',
   nodes: 3,
-  async run(stage) {
+  async run(harness) {
     const missedMs: number[] = [];
-    for (let run = 0; run < failovers; run += 1) missedMs.push(await missedForMs(stage));
+    for (let run = 0; run < failovers; run += 1) missedMs.push(await missedForMs(harness));
     return [{ figure: figureOf('ms', missedMs), limit: { name: 'broker session timeout', value: 1500 } }];
   },
 };

@@ -44,14 +44,15 @@ function produce(plan: ProducePlan, more = ''): Measurement {
   return {
     what: `produce, RF ${replicas}, ${safety}, ${recordBytes} B, ${producerCount}${more}`,
     nodes: replicas,
-    run: (stage) => measure(stage, plan, (on, share) => fullLoads(on, { ...plan, acks: safeties[safety].acks, share })),
+    run: (harness) =>
+      measure(harness, plan, (on, share) => fullLoads(on, { ...plan, acks: safeties[safety].acks, share })),
   };
 }
 
 type JobsOn = (on: LoadedTopic, share: number) => readonly LoadJob[];
 
-function measure(stage: MeasurementContext, plan: ProducePlan, jobsOn: JobsOn): Promise<readonly Row[]> {
-  return stage.cluster.withTopic(topicOf(plan), async (topic) => [await load(stage, plan, topic, jobsOn)]);
+function measure(harness: MeasurementContext, plan: ProducePlan, jobsOn: JobsOn): Promise<readonly Row[]> {
+  return harness.cluster.withTopic(topicOf(plan), async (topic) => [await load(harness, plan, topic, jobsOn)]);
 }
 
 /** A topic with three replicas has three partitions, so that each broker leads one partition. */
@@ -59,8 +60,8 @@ function topicOf({ replicas, partitions = replicas, safety }: ProducePlan): Topi
   return { replicas, partitions, configs: { durability: safeties[safety].durability } };
 }
 
-async function load(stage: MeasurementContext, plan: ProducePlan, topic: string, jobsOn: JobsOn): Promise<Row> {
-  const { cluster, loadProcesses, times, limits } = stage;
+async function load(harness: MeasurementContext, plan: ProducePlan, topic: string, jobsOn: JobsOn): Promise<Row> {
+  const { cluster, loadProcesses, times, limits } = harness;
   const measured = await findSustainableRun((share) =>
     loadProcesses.run(jobsOn({ cluster, topic }, share), cluster.pids, times),
   );
@@ -94,7 +95,7 @@ const awaitedSends: Measurement = {
   what: 'produce, RF 1, flushed on all, 100 B, up to 6,000 awaited sends',
   nodes: 1,
   // With many more waiting calls, the garbage collector of V8 would copy their promises repeatedly.
-  run: (stage) => measure(stage, plain, (on, share) => [sends(on, 6_000 * share)]),
+  run: (harness) => measure(harness, plain, (on, share) => [sends(on, 6_000 * share)]),
 };
 
 const keptBytes = 20e9;
@@ -103,14 +104,14 @@ const keptBytes = 20e9;
 const muchStored: Measurement = {
   what: 'produce, RF 1, flushed on all, 100 B, 1 producer, large log',
   nodes: 1,
-  run(stage) {
+  run(harness) {
     const { replicas, partitions, configs } = topicOf(plain);
     const kept = { replicas, partitions, configs: { ...configs, 'retention.bytes': keptBytes } };
-    return stage.cluster.withTopic(kept, async (topic) => {
+    return harness.cluster.withTopic(kept, async (topic) => {
       const jobsOn: JobsOn = (on, share) => fullLoads(on, { ...plain, share });
-      const first = await load(stage, plain, topic, jobsOn);
-      const writtenBytes = (first.figure.median * plain.recordBytes * stage.times.lastsMs) / 1000;
-      const second = await load(stage, plain, topic, jobsOn);
+      const first = await load(harness, plain, topic, jobsOn);
+      const writtenBytes = (first.figure.median * plain.recordBytes * harness.times.lastsMs) / 1000;
+      const second = await load(harness, plain, topic, jobsOn);
       return [
         { ...first, of: 'empty log' },
         { ...second, of: `log of ${Math.floor(Math.min(writtenBytes, keptBytes) / 1e9)} GB` },

@@ -57,7 +57,7 @@ class RandomTransactionRun {
   }
 
   /** T9: without faults, every transaction ends. */
-  endInPeace(): void {
+  finishWithoutFaults(): void {
     for (let rounds = 0; rounds < 200; rounds += 1) {
       this.#pass(250);
       while (this.#coordinator.write !== undefined) this.#commit();
@@ -187,7 +187,7 @@ test('T3: no random history of coordinators changes the outcome of a transaction
   for (let seed = 1; seed <= 200; seed += 1) {
     const run = new RandomTransactionRun(seed);
     for (let action = 0; action < 400; action += 1) run.act();
-    run.endInPeace();
+    run.finishWithoutFaults();
     for (const what of run.reached) reached.add(what);
   }
   expect([...reached].sort()).toEqual(expect.arrayContaining(everything));
@@ -197,8 +197,8 @@ test('T6: no request is fenced if a transactional id has only one producer, whic
   let renewed = 0;
   for (let seed = 1; seed <= 200; seed += 1) {
     const below = randomBelow(seed);
-    const stage = new TestTransactions();
-    stage.init('app');
+    const harness = new TestTransactions();
+    harness.init('app');
     let epoch = 0;
     /** Number of requests since the end of the last transaction. */
     let added = 0;
@@ -206,13 +206,13 @@ test('T6: no request is fenced if a transactional id has only one producer, whic
       const ends = added > 0 && below(2) === 0;
       const outcome = below(3) === 0 ? 'abort' : 'commit';
       const participant = partitionOf(below(3));
-      const send = () => (ends ? stage.endAndRenew(epoch, outcome) : stage.checkAndAdd(epoch, participant));
+      const send = () => (ends ? harness.endAndRenew(epoch, outcome) : harness.checkAndAdd(epoch, participant));
       let response = send();
       for (; ; response = send()) {
-        stage.pass(below(20));
-        if (below(3) === 0) stage.applyOutcome();
+        harness.pass(below(20));
+        if (below(3) === 0) harness.applyOutcome();
         const isLost = below(3) === 0;
-        if (isLost) stage.replaceCoordinator();
+        if (isLost) harness.replaceCoordinator();
         else if (response !== 'ending') break;
       }
       added = ends ? 0 : added + 1;

@@ -21,7 +21,7 @@ import { coordinatorTickMs, GroupCoordinator } from '../../group/coordinator.ts'
 import { previousHeartbeats } from '../../group/member-timeouts.ts';
 import type { CoordinatorLease, GroupLogEntry } from '../../group/records.ts';
 import { GroupTable } from '../../group/table.ts';
-import type { TopicFacts, TopicsView } from '../../group/topics.ts';
+import type { TopicInfo, TopicsView } from '../../group/topics.ts';
 import { configValue } from '../../metadata/configs.ts';
 import {
   findTopicByName,
@@ -77,17 +77,17 @@ class LogEndHistory {
 }
 
 function topicsViewOf(image: MetadataImage): TopicsView {
-  const factsOf = (topic: TopicImage | undefined): TopicFacts | undefined => topic && topicFacts(image, topic);
+  const factsOf = (topic: TopicImage | undefined): TopicInfo | undefined => topic && topicInfo(image, topic);
   return {
     find: (name) => factsOf(findTopicByName(image, name)),
     findById: (topicId) => factsOf(image.topics.get(topicId)),
     *all() {
-      for (const topic of image.topics.values()) if (!isInternalTopic(topic.name)) yield topicFacts(image, topic);
+      for (const topic of image.topics.values()) if (!isInternalTopic(topic.name)) yield topicInfo(image, topic);
     },
     *internal() {
       for (const [name, inKafka] of internalNamesInKafka) {
         const topic = findTopicByName(image, name);
-        if (topic !== undefined) yield { ...topicFacts(image, topic), name: inKafka };
+        if (topic !== undefined) yield { ...topicInfo(image, topic), name: inKafka };
       }
     },
   };
@@ -111,7 +111,7 @@ function affectsGroups({
   );
 }
 
-function topicFacts(image: MetadataImage, { topicId, name, partitions }: TopicImage): TopicFacts {
+function topicInfo(image: MetadataImage, { topicId, name, partitions }: TopicImage): TopicInfo {
   return {
     topicId,
     name,

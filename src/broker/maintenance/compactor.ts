@@ -138,7 +138,7 @@ export interface CompactableReplica {
   readonly log: {
     readonly failure: unknown;
     readonly damaged: readonly unknown[];
-    readonly compaction: { readonly facts: Omit<CompactableLog, 'below' | 'isHeldByAll'> };
+    readonly compaction: { readonly summary: Omit<CompactableLog, 'below' | 'isHeldByAll'> };
   };
 }
 
@@ -153,7 +153,7 @@ export function compactionPlanFor(
   if (rule === undefined || metadata === undefined || log.failure !== undefined || log.damaged.length > 0)
     return undefined;
   const isHeldByAll = metadata.inSync.length === metadata.replicas.length;
-  return planCompaction(rule, { ...log.compaction.facts, below: lastStableOffset, isHeldByAll }, nowMs);
+  return planCompaction(rule, { ...log.compaction.summary, below: lastStableOffset, isHeldByAll }, nowMs);
 }
 
 function logOutcome(eventLog: EventLog, key: Readonly<Record<string, unknown>>, outcome: CompactionOutcome): void {

@@ -202,21 +202,21 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 
 export class SimulatedDiskHandle implements Disk, DiskPerformer {
   readonly #inside: SharedDiskState;
-  readonly #life: StorageSession<DiskFault>;
+  readonly #session: StorageSession<DiskFault>;
 
   constructor(inside: SharedDiskState, user: StorageUser) {
     this.#inside = inside;
-    this.#life = new StorageSession(inside.device, user);
+    this.#session = new StorageSession(inside.device, user);
   }
 
   get isAlive(): boolean {
-    return this.#life.isAlive;
+    return this.#session.isAlive;
   }
 
   /** Stops all operations in flight. Their promises never settle. */
   kill(): void {
     if (!this.isAlive) return;
-    this.#life.end();
+    this.#session.end();
     for (const [folder, holder] of this.#inside.locked) if (holder === this) this.#inside.locked.delete(folder);
   }
 
@@ -294,7 +294,7 @@ export class SimulatedDiskHandle implements Disk, DiskPerformer {
 
   perform<Value>({ kind, name, path, work, onFailure, cutShort }: DiskOperation<Value>): Promise<Value> {
     const { knobs, mustFail } = this.#inside;
-    return this.#life.perform({
+    return this.#session.perform({
       name: `${name} on the disk`,
       latency: knobs().latency[kind],
       work: () => {

@@ -126,20 +126,20 @@ export class SimulatedKeyValueStores {
 
 class StoresOfIncarnation implements KeyValueStores {
   readonly #machine: SimulatedKeyValueStores;
-  readonly #life: StorageSession<StoreFault>;
+  readonly #session: StorageSession<StoreFault>;
 
   constructor(machine: SimulatedKeyValueStores, user: StorageUser) {
     this.#machine = machine;
-    this.#life = new StorageSession(machine.device, user);
+    this.#session = new StorageSession(machine.device, user);
   }
 
   get isAlive(): boolean {
-    return this.#life.isAlive;
+    return this.#session.isAlive;
   }
 
   kill(): void {
     if (!this.isAlive) return;
-    this.#life.end();
+    this.#session.end();
     this.#machine.release(this);
   }
 
@@ -164,7 +164,7 @@ class StoresOfIncarnation implements KeyValueStores {
 
   #perform<Value>({ kind, name, work, onFailure, cutShort }: StoreOperation<Value>): Promise<Value> {
     const machine = this.#machine;
-    return this.#life.perform({
+    return this.#session.perform({
       name: `${name} on a store`,
       latency: machine.knobs.latency[kind],
       work: () => {

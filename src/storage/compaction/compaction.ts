@@ -18,7 +18,7 @@ import { addPass, type CompactionPass } from '../log/checkpoint.ts';
 import { oldestSnapshotOffset } from '../log/producer-snapshots.ts';
 import type { ReadProblem } from '../log/settings.ts';
 import type { LogWriter } from '../log/writer.ts';
-import type { SegmentFacts } from '../segment/segment.ts';
+import type { SegmentSummary } from '../segment/segment.ts';
 import {
   BatchCompaction,
   CompactedBatches,
@@ -134,11 +134,11 @@ export class LogCompaction {
     this.#options = options;
   }
 
-  get facts(): Pick<CompactableLog, 'sealed' | 'active' | 'localLogStartOffset' | 'passes' | 'generation'> {
+  get summary(): Pick<CompactableLog, 'sealed' | 'active' | 'localLogStartOffset' | 'passes' | 'generation'> {
     const { sealed, active, localLogStartOffset, compactionPasses } = this.#options.segments;
     return {
       sealed,
-      active: { ...active.facts, firstTimestampMs: active.firstTimestampMs },
+      active: { ...active.summary, firstTimestampMs: active.firstTimestampMs },
       localLogStartOffset,
       passes: compactionPasses,
       generation: this.#options.generation(),
@@ -231,10 +231,10 @@ export class LogCompaction {
       startGeneration,
     };
     for (const group of groupSegments(segments.sealed, { upTo, segmentBytesMax })) {
-      const facts = await this.#compactGroup(group, pass);
-      if ('type' in facts) return facts;
+      const summary = await this.#compactGroup(group, pass);
+      if ('type' in summary) return summary;
       total.bytesBefore += sizeOf(group);
-      total.bytesAfter += facts.sizeBytes;
+      total.bytesAfter += summary.sizeBytes;
     }
     // An oversized batch still contains older records, so the tombstones of this pass must stay.
     const finished = {
@@ -301,7 +301,7 @@ export class LogCompaction {
   }
 
   async #compactGroup(
-    group: readonly SegmentFacts[],
+    group: readonly SegmentSummary[],
     pass: Pass,
   ): Promise<{ readonly sizeBytes: number } | Interruption> {
     const [first] = group;
@@ -318,15 +318,15 @@ export class LogCompaction {
     try {
       const written = await this.#write(segment, group, pass);
       if (written !== undefined) return written;
-      const facts = await segment.finish();
-      const isSwapped = await writer.barrier(() => this.#swap(group, facts, pass));
-      return isSwapped ? facts : interrupted('changed');
+      const summary = await segment.finish();
+      const isSwapped = await writer.barrier(() => this.#swap(group, summary, pass));
+      return isSwapped ? summary : interrupted('changed');
     } finally {
       await segment.close();
     }
   }
 
-  async #isCompacted(segment: SegmentFacts, pass: Pass): Promise<boolean | Interruption> {
+  async #isCompacted(segment: SegmentSummary, pass: Pass): Promise<boolean | Interruption> {
     const batches = new CompactedBatches([], () => {});
     const { base: from, next: upTo } = segment;
     const interruption = await this.#visitBatches({ from, upTo }, pass.throttle, async (borrowedBatch) => {
@@ -338,7 +338,7 @@ export class LogCompaction {
 
   async #write(
     segment: CompactedSegment,
-    group: readonly SegmentFacts[],
+    group: readonly SegmentSummary[],
     pass: Pass,
   ): Promise<Interruption | undefined> {
     const [from, upTo] = [group[0]?.base, group.at(-1)?.next];
@@ -361,12 +361,12 @@ export class LogCompaction {
    * of each key, and the truncation may have removed the last record. The caller must first block all writes and
    * flushes of the log with a barrier.
    */
-  async #swap(group: readonly SegmentFacts[], facts: SegmentFacts, { startGeneration }: Pass): Promise<boolean> {
+  async #swap(group: readonly SegmentSummary[], summary: SegmentSummary, { startGeneration }: Pass): Promise<boolean> {
     const { segments, generation } = this.#options;
     const segmentsExist = group.every((segment) => segments.sealed.includes(segment));
     const isWhole = !segments.damaged.some((range) => group.some(({ base }) => base === range.segment));
     if (!segmentsExist || !isWhole || generation() !== startGeneration) return false;
-    await swapSegments(this.#options, group, [facts]);
+    await swapSegments(this.#options, group, [summary]);
     return true;
   }
 
@@ -444,6 +444,6 @@ function interrupted(why: Interruption['why']): Interruption {
   return { type: 'interrupted', why };
 }
 
-function sizeOf(segments: readonly SegmentFacts[]): number {
+function sizeOf(segments: readonly SegmentSummary[]): number {
   return segments.reduce((bytes, { sizeBytes }) => bytes + sizeBytes, 0);
 }

@@ -12,7 +12,7 @@
 import { assert } from '../../base/assert.ts';
 import { offset, type Offset } from '../../base/positions.ts';
 import { compactedEndOffset, expiredTombstonesBelow, type CompactionPass } from '../log/checkpoint.ts';
-import type { SegmentFacts } from '../segment/segment.ts';
+import type { SegmentSummary } from '../segment/segment.ts';
 
 export interface CompactionPolicy {
   /** Compaction starts when the dirty part is at least this fraction of the clean and dirty parts together. */
@@ -27,8 +27,8 @@ export interface CompactionPolicy {
 }
 
 export interface CompactableLog {
-  readonly sealed: readonly SegmentFacts[];
-  readonly active: SegmentFacts & { readonly firstTimestampMs: number };
+  readonly sealed: readonly SegmentSummary[];
+  readonly active: SegmentSummary & { readonly firstTimestampMs: number };
   readonly localLogStartOffset: Offset;
   readonly passes: readonly CompactionPass[];
   /** Number of truncations of the log. A plan is valid only until the next truncation. */
@@ -94,7 +94,7 @@ function dirtySegments(
   { lagMsMin }: CompactionPolicy,
   { sealed, below }: CompactableLog,
   { from, nowMs }: { readonly from: Offset; readonly nowMs: number },
-): readonly SegmentFacts[] {
+): readonly SegmentSummary[] {
   const waiting = sealed.filter(({ next }) => next > from);
   const firstLeft = waiting.findIndex(({ next, maxTimestampMs }) => {
     return next > below || (lagMsMin > 0 && maxTimestampMs > nowMs - lagMsMin);
@@ -106,7 +106,7 @@ function isOlder(timestampMs: number, nowMs: number, ageMs: number): boolean {
   return timestampMs >= 0 && nowMs - timestampMs >= ageMs;
 }
 
-function sizeOf(segments: readonly SegmentFacts[]): number {
+function sizeOf(segments: readonly SegmentSummary[]): number {
   return segments.reduce((bytes, { sizeBytes }) => bytes + sizeBytes, 0);
 }
 
@@ -115,10 +115,10 @@ function sizeOf(segments: readonly SegmentFacts[]): number {
  * accumulate.
  */
 export function groupSegments(
-  sealed: readonly SegmentFacts[],
+  sealed: readonly SegmentSummary[],
   { upTo, segmentBytesMax }: { readonly upTo: Offset; readonly segmentBytesMax: number },
-): readonly (readonly SegmentFacts[])[] {
-  const groups: SegmentFacts[][] = [];
+): readonly (readonly SegmentSummary[])[] {
+  const groups: SegmentSummary[][] = [];
   let bytes = 0;
   for (const segment of sealed) {
     if (segment.base >= upTo) break;

@@ -24,7 +24,7 @@ import {
   segmentFileKinds,
   segmentFileName,
   type DamagedRange,
-  type SegmentFacts,
+  type SegmentSummary,
 } from '../segment/segment.ts';
 import { SparseIndex } from '../segment/sparse-index.ts';
 
@@ -95,17 +95,17 @@ export class CompactedSegment {
    * Flushes the batches and header checksums of the new segment. The index and the names of the files are not durable
    * yet.
    */
-  async finish(): Promise<SegmentFacts> {
-    const { end, index, base, facts } = this.#active;
+  async finish(): Promise<SegmentSummary> {
+    const { end, index, base, summary } = this.#active;
     this.#headerChecksums.add(encodeHeaderChecksumEntry({ headerChecksum: undefined, durable: end }));
     await Promise.all([this.#log.write(), this.#headerChecksums.write()]);
     assert(this.#log.end === end.position, 'the size of a segment must be the sum of its batch sizes', {
       end: this.#log.end,
     });
     await Promise.all([this.#log.file.sync(), this.#headerChecksums.file.sync()]);
-    const cover = { bytes: end.position, next: end.offset, maxTimestampMs: facts.maxTimestampMs };
+    const cover = { bytes: end.position, next: end.offset, maxTimestampMs: summary.maxTimestampMs };
     await writeIndex(this.#folder, base, index, cover, compactedEnding);
-    return facts;
+    return summary;
   }
 
   async close(): Promise<void> {
@@ -169,8 +169,8 @@ export interface SwapContext {
  */
 export async function swapSegments(
   { folder, segments, reader, indexes, generation, onMarkedDeleted }: SwapContext,
-  group: readonly SegmentFacts[],
-  added: readonly SegmentFacts[],
+  group: readonly SegmentSummary[],
+  added: readonly SegmentSummary[],
   epochs?: readonly EpochStart[],
 ): Promise<void> {
   // The names of the new files must be durable before the checkpoint lists the files.

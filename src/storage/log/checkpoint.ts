@@ -22,7 +22,7 @@ import { leaderEpoch, offset, type Offset } from '../../base/positions.ts';
 import { isPosition } from '../../base/result.ts';
 import { ByteReader, ByteWriter, checksumAfter } from '../byte-codec.ts';
 import type { SegmentPoint } from '../segment/header-checksums.ts';
-import type { DamagedRange, SegmentFacts } from '../segment/segment.ts';
+import type { DamagedRange, SegmentSummary } from '../segment/segment.ts';
 
 export interface CompactionPass {
   /** The pass compacted the log up to this offset. Before this offset, the log has only the last record of each key. */
@@ -143,7 +143,7 @@ export interface LogCheckpoint {
   readonly isTruncating: boolean;
   readonly active: RecoveryPoint;
   readonly epochs: readonly EpochStart[];
-  readonly sealed: readonly SegmentFacts[];
+  readonly sealed: readonly SegmentSummary[];
   readonly damaged: readonly DamagedRange[];
   /** Base offsets of the segments that are being replaced with compacted files. */
   readonly swapping: readonly Offset[];

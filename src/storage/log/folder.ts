@@ -15,7 +15,7 @@ import {
   segmentFileKinds,
   segmentFileName,
   type DamagedRange,
-  type SegmentFacts,
+  type SegmentSummary,
   type SegmentFileKind,
 } from '../segment/segment.ts';
 import {
@@ -131,7 +131,7 @@ export interface FolderInventory {
    * The sealed segments in the checkpoint. A restart does not scan them, because the log verifies their data when it
    * reads them.
    */
-  readonly sealed: readonly SegmentFacts[];
+  readonly sealed: readonly SegmentSummary[];
   /**
    * Base offsets of the segments that the loader must scan: the active segment of the checkpoint, and all later
    * segments.
@@ -194,6 +194,6 @@ export function inventoryFolder(checkpoint: LogCheckpoint, bases: readonly Offse
   };
 }
 
-function wholeSegment({ base, next, sizeBytes }: SegmentFacts): DamagedRange {
+function wholeSegment({ base, next, sizeBytes }: SegmentSummary): DamagedRange {
   return { segment: base, position: 0, endPosition: sizeBytes, from: base, to: next };
 }

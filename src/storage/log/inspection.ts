@@ -7,7 +7,7 @@ import { offset, type Offset } from '../../base/positions.ts';
 import { HeaderChecksumTable } from '../segment/header-checksums.ts';
 import { writeIndex, type IndexCache } from '../segment/index-files.ts';
 import { scanSegment, SegmentBuilder } from '../segment/scan.ts';
-import { ActiveSegment, type DamagedRange, type SegmentFacts } from '../segment/segment.ts';
+import { ActiveSegment, type DamagedRange, type SegmentSummary } from '../segment/segment.ts';
 import { SparseIndex } from '../segment/sparse-index.ts';
 import type { LogFolder } from './folder.ts';
 import type { LogSegments } from './segments.ts';
@@ -16,7 +16,7 @@ import type { LogWriter } from './writer.ts';
 interface InspectionOptions {
   readonly folder: LogFolder;
   /** The segment to verify. The verification ignores all bytes of the file after `sizeBytes`. */
-  readonly segment: SegmentFacts;
+  readonly segment: SegmentSummary;
   readonly epochs: readonly EpochStart[];
   readonly indexEveryBytes: number;
 }
@@ -89,7 +89,7 @@ export class LogInspector {
    * Verifies the segment within a barrier. An error within a barrier would stop the whole log. The method therefore
    * throws errors only after the barrier has ended.
    */
-  async inspect({ base }: SegmentFacts): Promise<void> {
+  async inspect({ base }: SegmentSummary): Promise<void> {
     const { writer, segments } = this.#options;
     const failure = await writer.barrier(async (): Promise<FaultError | undefined> => {
       const segment = segments.all.find((other) => other.base === base);
@@ -105,7 +105,7 @@ export class LogInspector {
     if (failure !== undefined) throw failure;
   }
 
-  async #inspectSegment(segment: SegmentFacts): Promise<void> {
+  async #inspectSegment(segment: SegmentSummary): Promise<void> {
     const { folder, segments, writer, indexes, generation, onDamage } = this.#options;
     const epochs = segments.epochs.starts;
     const { indexEveryBytes } = writer.settings;

@@ -26,7 +26,7 @@ import {
   partialEnding,
   segmentFileName,
   type DamagedRange,
-  type SegmentFacts,
+  type SegmentSummary,
 } from '../segment/segment.ts';
 import { SparseIndex } from '../segment/sparse-index.ts';
 import { checkpointNames, copiesOf, logFormat, newerCheckpoint, type LogCheckpoint } from './checkpoint.ts';
@@ -61,7 +61,7 @@ interface RecoveredTail {
    * If the loader has copied batches to a new segment, this list contains the old active segment. Otherwise the list is
    * empty.
    */
-  readonly sealed: readonly SegmentFacts[];
+  readonly sealed: readonly SegmentSummary[];
   readonly active: ActiveSegment;
   readonly headerChecksumBytes: number;
   readonly dropped: TruncatedEnd | undefined;
@@ -96,7 +96,7 @@ async function recoverTail(
     'S3: the loader must not truncate the log below the durable point',
     () => ({
       ...durable,
-      ...build.active.facts,
+      ...build.active.summary,
     }),
   );
   const dropped = await keepDropped(options);
@@ -115,7 +115,7 @@ async function recoverTail(
   await saveSideFiles(folder, build, build.finishHeaderChecksums());
   return end.position > durable.position
     ? {
-        sealed: [build.active.facts],
+        sealed: [build.active.summary],
         active: tail.active,
         headerChecksumBytes: tail.takeHeaderChecksums().length,
         dropped,
@@ -160,7 +160,7 @@ async function copyTail(folder: LogFolder, { build, tail, durable, end }: FoundT
   assert(
     tail.base === durable.offset && tail.active.sizeBytes === end.position - durable.position,
     'the copy must contain all batches beyond the durable point',
-    () => ({ ...tail.active.facts, ...durable }),
+    () => ({ ...tail.active.summary, ...durable }),
   );
   const name = segmentFileName(tail.base, 'log');
   const copy = await folder.disk.openFile(`${folder.path}/${name}${partialEnding}`, 'create-or-existing');
@@ -342,7 +342,7 @@ class LogLoader {
     }
     const sealed = [
       ...inventory.sealed,
-      ...scanned.slice(0, -1).map(({ build }) => build.active.facts),
+      ...scanned.slice(0, -1).map(({ build }) => build.active.summary),
       ...kept.sealed,
     ];
     const localLogStartOffset = offset(Math.max(checkpoint.localLogStartOffset, inventory.startsAt ?? 0));

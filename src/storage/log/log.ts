@@ -13,7 +13,7 @@ import { BatchHeader } from '../../record/header.ts';
 import { LogCompaction } from '../compaction/compaction.ts';
 import { newestTimestampMs, type StoredBatch } from '../segment/batch.ts';
 import { saveIndex } from '../segment/index-files.ts';
-import { ActiveSegment, type DamagedRange, type SegmentFacts } from '../segment/segment.ts';
+import { ActiveSegment, type DamagedRange, type SegmentSummary } from '../segment/segment.ts';
 import { SparseIndex } from '../segment/sparse-index.ts';
 import { LogRemoval, type LogDisk } from './disk.ts';
 import { LogFolder } from './folder.ts';
@@ -132,7 +132,7 @@ export class PartitionLog {
   }
 
   /** All segments of the log; the last one is the active segment. */
-  get segments(): readonly SegmentFacts[] {
+  get segments(): readonly SegmentSummary[] {
     return this.#segments.all;
   }
 

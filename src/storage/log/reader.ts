@@ -24,7 +24,7 @@ import {
 import { checkStoredBatch, storedBatchBytesMax, type BatchFlaw } from '../segment/batch.ts';
 import { HeaderChecksumTable, prefixChecksum, type SegmentPoint } from '../segment/header-checksums.ts';
 import type { IndexCache } from '../segment/index-files.ts';
-import type { DamagedRange, SegmentFacts } from '../segment/segment.ts';
+import type { DamagedRange, SegmentSummary } from '../segment/segment.ts';
 import type { SparseIndex } from '../segment/sparse-index.ts';
 import type { LogFolder } from './folder.ts';
 import type { LogSegments } from './segments.ts';
@@ -193,7 +193,7 @@ export interface LogReaderOptions {
   readonly segments: LogSegments;
   readonly indexes: IndexCache;
   readonly writer: Pick<LogWriter, 'readableEnd'>;
-  readonly inspect: (segment: SegmentFacts) => Promise<void>;
+  readonly inspect: (segment: SegmentSummary) => Promise<void>;
 }
 
 /**
@@ -293,7 +293,7 @@ export class LogReader {
    * All records before the returned offset have a lower timestamp than `timestampMs`. A search for this timestamp can
    * therefore begin at the returned offset. The offset comes from the index of the segment.
    */
-  async floorByTime(segment: SegmentFacts, timestampMs: number): Promise<Offset | undefined> {
+  async floorByTime(segment: SegmentSummary, timestampMs: number): Promise<Offset | undefined> {
     const index = await this.#indexOf(segment);
     return index?.floorByTime(timestampMs)?.baseOffset;
   }
@@ -357,7 +357,7 @@ export class LogReader {
   }
 
   /** Reads batches from one segment. The result is empty if no batch in the segment ends after `request.from`. */
-  async #readFrom(segment: SegmentFacts, request: ReadRequest, limit: ActiveRead): Promise<SelectedBatches> {
+  async #readFrom(segment: SegmentSummary, request: ReadRequest, limit: ActiveRead): Promise<SelectedBatches> {
     const { folder, segments } = this.#options;
     let start = this.#cursorAt(segment, request.from) ?? (await this.#startIn(segment, request.from));
     let length = start.skipBytes + Math.max(request.bytesMax, batchHeaderBytes);
@@ -408,13 +408,13 @@ export class LogReader {
     }
   }
 
-  #cursorAt({ base }: SegmentFacts, from: Offset): StartPosition | undefined {
+  #cursorAt({ base }: SegmentSummary, from: Offset): StartPosition | undefined {
     const cursor = this.#cursors.get(from);
     if (cursor?.segment !== base) return undefined;
     return { position: cursor.position, offset: from, skipBytes: 0, isExact: false };
   }
 
-  async #startIn(segment: SegmentFacts, from: Offset): Promise<StartPosition> {
+  async #startIn(segment: SegmentSummary, from: Offset): Promise<StartPosition> {
     const { segments } = this.#options;
     const index = await this.#indexOf(segment);
     const hint = index?.floor(from);
@@ -438,7 +438,7 @@ export class LogReader {
     return { position: damage.endPosition, offset: damage.to, skipBytes: everyBytes, isExact: false };
   }
 
-  async #indexOf(segment: SegmentFacts): Promise<SparseIndex | undefined> {
+  async #indexOf(segment: SegmentSummary): Promise<SparseIndex | undefined> {
     const { segments, folder, indexes, inspect } = this.#options;
     if (segment.base === segments.active.base) return segments.active.index;
     const found = await indexes.find(folder, segment.base, segment.sizeBytes);
@@ -455,7 +455,7 @@ interface StartPosition extends SegmentPoint {
   readonly isExact: boolean;
 }
 
-function intactUpTo(damaged: readonly DamagedRange[], segment: SegmentFacts, position: number): number {
+function intactUpTo(damaged: readonly DamagedRange[], segment: SegmentSummary, position: number): number {
   let end = segment.sizeBytes;
   for (const range of damaged)
     if (range.segment === segment.base && range.endPosition > position) end = Math.min(end, range.position);

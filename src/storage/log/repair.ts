@@ -30,7 +30,7 @@ import {
   type HeaderChecksum,
 } from '../segment/header-checksums.ts';
 import { writeIndex } from '../segment/index-files.ts';
-import { segmentFileName, type DamagedRange, type SegmentFacts } from '../segment/segment.ts';
+import { segmentFileName, type DamagedRange, type SegmentSummary } from '../segment/segment.ts';
 import { compactedEndOffset } from './checkpoint.ts';
 import { inspectSegment, type Inspection } from './inspection.ts';
 import { deleteProducerSnapshots } from './producer-snapshots.ts';
@@ -165,7 +165,7 @@ interface SegmentCopyOptions extends SwapContext {
 }
 
 interface Copied {
-  readonly added: readonly SegmentFacts[];
+  readonly added: readonly SegmentSummary[];
   readonly epochs: readonly EpochStart[];
 }
 
@@ -212,12 +212,12 @@ class SegmentCopy {
   readonly #isEndUnknown: boolean;
   readonly #start: Offset;
   readonly #end: Offset;
-  readonly #added: SegmentFacts[] = [];
+  readonly #added: SegmentSummary[] = [];
   readonly #epochs: EpochStart[] = [];
   #segment: CompactedSegment | undefined;
   #point: LogPoint;
 
-  constructor(options: SegmentCopyOptions, group: readonly SegmentFacts[], request: RepairRequest) {
+  constructor(options: SegmentCopyOptions, group: readonly SegmentSummary[], request: RepairRequest) {
     const [first, last] = [group[0], group.at(-1)];
     assert(first !== undefined && last !== undefined, 'a group of segments must not be empty');
     this.#options = options;
@@ -416,7 +416,7 @@ export class SegmentRepairer {
     const inspection = await this.#verify(rangeRepair, segment);
     if (inspection instanceof DiskError) return { type: 'disk-refused', cause: inspection };
     const { damaged, found, epochs } = inspection;
-    const { maxTimestampMs } = found.facts;
+    const { maxTimestampMs } = found.summary;
     const { sizeBytes: bytes, next } = segment;
     await writeIndex(folder, segment.base, found.index, { bytes, next, maxTimestampMs });
     reader.onSegmentRemoved(segment.base);
@@ -430,7 +430,7 @@ export class SegmentRepairer {
   }
 
   /** A disk error stops only the repair, not the log. */
-  async #verify(rangeRepair: RangeRepair, segment: SegmentFacts): Promise<Inspection | DiskError> {
+  async #verify(rangeRepair: RangeRepair, segment: SegmentSummary): Promise<Inspection | DiskError> {
     const { folder, segments, writer } = this.#options;
     const { indexEveryBytes } = writer.settings;
     try {
@@ -444,7 +444,7 @@ export class SegmentRepairer {
 
   async #replaceHeaderChecksums(
     { range, headerChecksums }: RangeRepair,
-    { base, sizeBytes, next }: SegmentFacts,
+    { base, sizeBytes, next }: SegmentSummary,
   ): Promise<void> {
     const { folder } = this.#options;
     const known = await folder.readHeaderChecksums(base, 'create-or-existing');
@@ -476,7 +476,7 @@ function epochOfBatchAt(borrowedBytes: Uint8Array, at: Offset): LeaderEpoch | un
 
 function epochsWith(
   known: readonly EpochStart[],
-  { base, next }: SegmentFacts,
+  { base, next }: SegmentSummary,
   found: readonly EpochStart[],
 ): readonly EpochStart[] {
   const history = new EpochHistory(known.filter(({ start }) => start < base));

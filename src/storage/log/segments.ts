@@ -14,7 +14,7 @@ import { assert, FaultError } from '../../base/assert.ts';
 import { EpochHistory } from '../../base/epoch-history.ts';
 import type { Offset } from '../../base/positions.ts';
 import { saveIndex } from '../segment/index-files.ts';
-import { ActiveSegment, damagedRangesMax, type DamagedRange, type SegmentFacts } from '../segment/segment.ts';
+import { ActiveSegment, damagedRangesMax, type DamagedRange, type SegmentSummary } from '../segment/segment.ts';
 import { SparseIndex } from '../segment/sparse-index.ts';
 import {
   compactedEndOffset,
@@ -28,7 +28,7 @@ import type { LogSettings } from './settings.ts';
 
 export class LogSegments {
   readonly epochs: EpochHistory;
-  #sealed: SegmentFacts[];
+  #sealed: SegmentSummary[];
   #active: ActiveSegment;
   #localLogStartOffset: Offset;
   #logStartOffset: Offset;
@@ -54,7 +54,7 @@ export class LogSegments {
     this.#assertOrdered();
   }
 
-  get sealed(): readonly SegmentFacts[] {
+  get sealed(): readonly SegmentSummary[] {
     return this.#sealed;
   }
 
@@ -63,8 +63,8 @@ export class LogSegments {
   }
 
   /** All segments of the log; the last one is the active segment. */
-  get all(): readonly SegmentFacts[] {
-    return [...this.#sealed, this.#active.facts];
+  get all(): readonly SegmentSummary[] {
+    return [...this.#sealed, this.#active.summary];
   }
 
   get localLogStartOffset(): Offset {
@@ -88,8 +88,8 @@ export class LogSegments {
     return this.#recoveryPoint;
   }
 
-  segmentAt(offset: Offset): SegmentFacts | undefined {
-    if (offset >= this.#active.base) return this.#active.facts;
+  segmentAt(offset: Offset): SegmentSummary | undefined {
+    if (offset >= this.#active.base) return this.#active.summary;
     let low = 0;
     let high = this.#sealed.length;
     while (low < high) {
@@ -100,9 +100,9 @@ export class LogSegments {
     return this.#sealed[low - 1];
   }
 
-  segmentAfter(base: Offset): SegmentFacts | undefined {
+  segmentAfter(base: Offset): SegmentSummary | undefined {
     const next = this.#sealed.find((segment) => segment.base > base);
-    return next ?? (this.#active.base > base ? this.#active.facts : undefined);
+    return next ?? (this.#active.base > base ? this.#active.summary : undefined);
   }
 
   /**
@@ -134,7 +134,7 @@ export class LogSegments {
     assert(
       point.base === this.#active.base && point.position <= this.#active.sizeBytes,
       'S7: all data before the recovery point must be durable',
-      () => ({ ...point, active: this.#active.facts }),
+      () => ({ ...point, active: this.#active.summary }),
     );
     this.#recoveryPoint = point;
   }
@@ -144,9 +144,9 @@ export class LogSegments {
     assert(
       next.base === this.#active.end.offset && next.base > this.#active.base,
       'a segment must begin at the end offset of the previous segment',
-      () => ({ next: next.base, active: this.#active.facts }),
+      () => ({ next: next.base, active: this.#active.summary }),
     );
-    this.#sealed.push(this.#active.facts);
+    this.#sealed.push(this.#active.summary);
     this.#active = next;
     this.#recoveryPoint = recoveryPointAt(next);
   }
@@ -195,7 +195,7 @@ export class LogSegments {
   }
 
   /** Removes the segments before `start` from the list, and returns them. */
-  advanceLocalLogStart(start: Offset): readonly SegmentFacts[] {
+  advanceLocalLogStart(start: Offset): readonly SegmentSummary[] {
     assert(
       start >= this.#localLogStartOffset && start <= this.#active.end.offset,
       'S13: the local log start offset must never decrease',
@@ -230,23 +230,23 @@ export class LogSegments {
     return true;
   }
 
-  replaceSealed(facts: SegmentFacts, damaged: readonly DamagedRange[]): void {
-    const at = this.#sealed.findIndex(({ base }) => base === facts.base);
+  replaceSealed(summary: SegmentSummary, damaged: readonly DamagedRange[]): void {
+    const at = this.#sealed.findIndex(({ base }) => base === summary.base);
     const before = this.#sealed[at];
     assert(
-      before !== undefined && before.next === facts.next && before.sizeBytes === facts.sizeBytes,
+      before !== undefined && before.next === summary.next && before.sizeBytes === summary.sizeBytes,
       'S3: a repair must not change the length of a segment',
-      () => ({ before, facts }),
+      () => ({ before, summary }),
     );
-    this.#sealed[at] = facts;
-    this.#damaged = inOrder([...this.#damaged.filter(({ segment }) => segment !== facts.base), ...damaged]);
+    this.#sealed[at] = summary;
+    this.#damaged = inOrder([...this.#damaged.filter(({ segment }) => segment !== summary.base), ...damaged]);
   }
 
   /**
    * Replaces the segments in `group` by the segments in `added`. The method also removes the damaged ranges of the old
    * segments.
    */
-  swap(group: readonly SegmentFacts[], added: readonly SegmentFacts[]): void {
+  swap(group: readonly SegmentSummary[], added: readonly SegmentSummary[]): void {
     this.#sealed = replaceSegments(this.#sealed, group, added);
     this.#damaged = this.#damaged.filter(({ segment }) => !group.some(({ base }) => base === segment));
     this.#assertOrdered();
@@ -288,10 +288,10 @@ export class LogSegments {
 }
 
 export function replaceSegments(
-  sealed: readonly SegmentFacts[],
-  group: readonly SegmentFacts[],
-  added: readonly SegmentFacts[],
-): SegmentFacts[] {
+  sealed: readonly SegmentSummary[],
+  group: readonly SegmentSummary[],
+  added: readonly SegmentSummary[],
+): SegmentSummary[] {
   const first = group[0];
   assert(
     first?.base === added[0]?.base && group.at(-1)?.next === added.at(-1)?.next,
@@ -302,8 +302,8 @@ export function replaceSegments(
 }
 
 export function recoveryPointAt(active: ActiveSegment): RecoveryPoint {
-  const { base, end, firstTimestampMs, facts } = active;
-  return { base, ...end, firstTimestampMs, maxTimestampMs: facts.maxTimestampMs };
+  const { base, end, firstTimestampMs, summary } = active;
+  return { base, ...end, firstTimestampMs, maxTimestampMs: summary.maxTimestampMs };
 }
 
 function truncateRange(range: DamagedRange, active: ActiveSegment): readonly DamagedRange[] {

@@ -6,7 +6,7 @@ import type { Offset } from '../../base/positions.ts';
 import { findDiskError } from '../../ports/disk.ts';
 import { storedBatchBytesMax } from '../segment/batch.ts';
 import { segmentBytesLimit } from '../segment/header-checksums.ts';
-import type { DamagedRange, SegmentFacts } from '../segment/segment.ts';
+import type { DamagedRange, SegmentSummary } from '../segment/segment.ts';
 
 /**
  * Returns true if a write failed because the disk is full. Such a write has lost no data. A failed sync may have lost
@@ -151,7 +151,7 @@ export interface RetentionRule {
 }
 
 /** Returns true if retention can delete the segment because of its age. A segment without timestamps never expires. */
-export function isExpired({ sizeBytes, next, maxTimestampMs }: SegmentFacts, rule: RetentionRule): boolean {
+export function isExpired({ sizeBytes, next, maxTimestampMs }: SegmentSummary, rule: RetentionRule): boolean {
   const { keepFromMs, below } = rule;
   return (
     sizeBytes > 0 && next <= below && keepFromMs !== undefined && maxTimestampMs >= 0 && maxTimestampMs < keepFromMs
@@ -167,7 +167,7 @@ export function retentionStart(
   {
     segments,
     localLogStartOffset,
-  }: { readonly segments: readonly SegmentFacts[]; readonly localLogStartOffset: Offset },
+  }: { readonly segments: readonly SegmentSummary[]; readonly localLogStartOffset: Offset },
 ): Offset {
   let bytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   let start = localLogStartOffset;

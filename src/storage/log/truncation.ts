@@ -53,9 +53,9 @@ export async function findTruncationPoint(
   { folder, segments, settings }: { folder: LogFolder; segments: LogSegments; settings: LogSettings },
   to: Offset,
 ): Promise<ActiveSegment> {
-  const facts = segments.all.findLast(({ base }) => base < to) ?? segments.all[0];
-  assert(facts !== undefined, 'a log must have at least one segment');
-  const { base, next, sizeBytes } = facts;
+  const summary = segments.all.findLast(({ base }) => base < to) ?? segments.all[0];
+  assert(summary !== undefined, 'a log must have at least one segment');
+  const { base, next, sizeBytes } = summary;
   const cut = new ActiveSegment(base, new SparseIndex(settings.indexEveryBytes));
   let isComplete = false;
   const headerChecksums = new HeaderChecksumTable(await folder.readHeaderChecksums(base));
@@ -81,7 +81,7 @@ export async function findTruncationPoint(
     }),
   );
   assert(cut.end.offset <= to || cut.sizeBytes === 0, 'no batch after the truncation offset may remain', () => ({
-    ...cut.facts,
+    ...cut.summary,
     to,
   }));
   return cut;

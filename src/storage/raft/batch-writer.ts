@@ -12,7 +12,7 @@ import {
   writesForState,
   type EncodedState,
   type PlacedRecord,
-  type RaftFacts,
+  type StoreSummary,
   type RaftState,
 } from './records.ts';
 
@@ -82,7 +82,7 @@ export class RaftBatchWriter {
   /**
    * Writes one batch to the key-value store and to the redo log. The caller must run this function within `runInOrder`.
    */
-  async commit(facts: RaftFacts, records: readonly PlacedRecord[]): Promise<void> {
+  async commit(facts: StoreSummary, records: readonly PlacedRecord[]): Promise<void> {
     assert(!this.#isCommitting, 'two batches must not be written at the same time');
     this.#isCommitting = true;
     const { sequence, directoryId, logLast } = this.#state.state;

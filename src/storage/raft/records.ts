@@ -69,7 +69,7 @@ export interface SnapshotPointer {
   readonly contentCrc: number;
 }
 
-export interface RaftFacts {
+export interface StoreSummary {
   readonly hardState: RaftHardState;
   /** The entry directly before the first entry of the log. If the log begins at index 1, all fields are 0. */
   readonly logStart: LogPlace;
@@ -78,7 +78,7 @@ export interface RaftFacts {
   readonly snapshot: SnapshotPointer | undefined;
 }
 
-export interface RaftState extends RaftFacts {
+export interface RaftState extends StoreSummary {
   readonly sequence: number;
   /** Checksum of the previous state; 0 for the first state. */
   readonly previousCrc: number;
@@ -97,7 +97,7 @@ export const stateRecordBytes = 118;
 
 export const logBeginning: LogPlace = { index: indexZero, term: termZero, chain: 0 };
 
-export const initialFacts: RaftFacts = {
+export const initialFacts: StoreSummary = {
   hardState: { term: termZero, votedFor: undefined },
   logStart: logBeginning,
   logLast: logBeginning,
@@ -153,7 +153,7 @@ export function decodeState(ownedBytes: Uint8Array): Result<EncodedState, string
  * Checks that the fields of a state are consistent. The check runs before every write, so that a bug cannot make an
  * invalid state durable.
  */
-function assertHoldsTogether({ hardState, logStart, logLast, snapshot }: RaftFacts): void {
+function assertHoldsTogether({ hardState, logStart, logLast, snapshot }: StoreSummary): void {
   const covered = snapshot?.place.index ?? indexZero;
   assert(logStart.index <= logLast.index, 'a log must not end before its start', { logStart, logLast });
   assert(logStart.term <= logLast.term, 'the term of an entry must not be lower than the term of the previous entry', {

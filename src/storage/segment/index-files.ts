@@ -18,7 +18,7 @@ const indexBytesMax = 64 * 1024 * 1024;
 const kinds = ['index', 'timeindex'] as const;
 
 export async function saveIndex(folder: LogFolder, active: ActiveSegment, upTo: SegmentPoint): Promise<void> {
-  const { maxTimestampMs } = active.facts;
+  const { maxTimestampMs } = active.summary;
   const cover = { bytes: upTo.position, next: upTo.offset, maxTimestampMs };
   await writeIndex(folder, active.base, active.index, cover);
 }

@@ -57,7 +57,7 @@ export interface DamagedRange {
  */
 export const damagedRangesMax = 1024;
 
-export interface SegmentFacts {
+export interface SegmentSummary {
   /** The offset in the file names of the segment. The first batch has this base offset or a higher one. */
   readonly base: Offset;
   /**
@@ -105,7 +105,7 @@ export class ActiveSegment {
     return this.#firstTimestampMs;
   }
 
-  get facts(): SegmentFacts {
+  get summary(): SegmentSummary {
     const { base, index } = this;
     return { base, next: this.#next, sizeBytes: this.#sizeBytes, maxTimestampMs: index.maxTimestampMs };
   }

@@ -45,7 +45,7 @@ export class ObservedHistory {
   readonly marks = { crashes: 0, faults: 0 };
   readonly #logsByTopic = new Map<string, Map<number, ObservedLog>>();
   readonly #open = new Map<number, LogOperation>();
-  readonly #lives = new Map<number, number>();
+  readonly #incarnations = new Map<number, number>();
   #lines = 0;
   #t = 0;
 
@@ -61,8 +61,8 @@ export class ObservedHistory {
     return ok(undefined);
   }
 
-  isCutOff({ completedLine, process, life }: LogOperation): boolean {
-    return completedLine === undefined && life < this.#lifeOf(process);
+  isCutOff({ completedLine, process, incarnation }: LogOperation): boolean {
+    return completedLine === undefined && incarnation < this.#incarnationOf(process);
   }
 
   /** Returns the problem if the line contradicts earlier lines. */
@@ -84,7 +84,7 @@ export class ObservedHistory {
       case 'crash':
         this.marks.crashes += 1;
         this.#open.delete(line.process);
-        this.#lives.set(line.process, this.#lifeOf(line.process) + 1);
+        this.#incarnations.set(line.process, this.#incarnationOf(line.process) + 1);
         this.#step(line.process, 'crashed');
         return undefined;
       case 'fault':
@@ -181,7 +181,7 @@ export class ObservedHistory {
       number: this.operations.length,
       f,
       process,
-      life: this.#lifeOf(process),
+      incarnation: this.#incarnationOf(process),
       invokedLine: this.#lines,
       completedLine: undefined,
       outcome: 'unknown',
@@ -199,7 +199,7 @@ export class ObservedHistory {
   }
 
   #isOpen(operation: LogOperation, { process }: { readonly process: number }): boolean {
-    const isOurs = operation.process === process && operation.life === this.#lifeOf(process);
+    const isOurs = operation.process === process && operation.incarnation === this.#incarnationOf(process);
     return isOurs && operation.completedLine === undefined;
   }
 
@@ -257,8 +257,8 @@ export class ObservedHistory {
     return log;
   }
 
-  #lifeOf(process: number): number {
-    return this.#lives.get(process) ?? 0;
+  #incarnationOf(process: number): number {
+    return this.#incarnations.get(process) ?? 0;
   }
 }
 

@@ -26,7 +26,7 @@ export interface LogOperation {
   readonly number: number;
   readonly f: 'send' | 'poll' | 'txn';
   readonly process: number;
-  readonly life: number;
+  readonly incarnation: number;
   readonly invokedLine: number;
   completedLine: number | undefined;
   outcome: 'ok' | 'fail' | 'unknown';

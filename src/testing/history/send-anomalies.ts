@@ -93,7 +93,8 @@ export function findSendAnomalies(
       const offset = onlyOffset(value);
       if (offset === undefined || orders.get(value.log)?.isConflicted(offset) === true) continue;
       const last = lasts.get(value.log);
-      if (last?.operation.life === operation.life) comparePair({ last, value, operation }, orders, report);
+      if (last?.operation.incarnation === operation.incarnation)
+        comparePair({ last, value, operation }, orders, report);
       lasts.set(value.log, { value, operation });
     }
   }

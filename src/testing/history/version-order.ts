@@ -30,7 +30,7 @@ export class VersionOrder {
   readonly lasting: readonly Place[];
   readonly #conflicted = new Set<number>();
   readonly #start: number;
-  readonly #keys: ReadonlyMap<string, KeyFacts> | undefined;
+  readonly #keys: ReadonlyMap<string, KeySummary> | undefined;
 
   constructor(log: ObservedLog, { compactedTopics = [], logStarts = [] }: VanishRules) {
     this.log = log;
@@ -41,7 +41,7 @@ export class VersionOrder {
     for (const [place] of this.conflicts) if (place !== undefined) this.#conflicted.add(place.offset);
     const starts = logStarts.filter(({ topic, partition }) => topic === log.topic && partition === log.partition);
     this.#start = Math.max(0, ...starts.map(({ offset }) => offset));
-    this.#keys = compactedTopics.includes(log.topic) ? keyFactsOf(log) : undefined;
+    this.#keys = compactedTopics.includes(log.topic) ? summarizeKeys(log) : undefined;
     this.lasting = this.places.filter((place) => this.#lasts(place));
   }
 
@@ -83,13 +83,13 @@ export class VersionOrder {
   }
 }
 
-interface KeyFacts {
+interface KeySummary {
   highest: number;
   unplaced: number;
 }
 
-function keyFactsOf(log: ObservedLog): ReadonlyMap<string, KeyFacts> {
-  const keys = new Map<string, KeyFacts>();
+function summarizeKeys(log: ObservedLog): ReadonlyMap<string, KeySummary> {
+  const keys = new Map<string, KeySummary>();
   for (const value of log.values.values()) {
     const { key } = value.terms;
     if (key === undefined || value.writer?.outcome === 'fail') continue;

@@ -80,8 +80,8 @@ export function answerFromWire(message: WireAnswer): MetadataAnswer {
 function brokerAnswerFromWire(message: WireAnswer): MetadataAnswer {
   if (message.brokerRegistered) {
     const { brokerId, incarnation } = message.brokerRegistered;
-    const life = valueOrFail('incarnation', parseIncarnationId(incarnation ?? ''));
-    return { type: 'broker-registered', brokerId: brokerFrom(brokerId), incarnation: life };
+    const id = valueOrFail('incarnation', parseIncarnationId(incarnation ?? ''));
+    return { type: 'broker-registered', brokerId: brokerFrom(brokerId), incarnation: id };
   }
   if (message.brokerShuttingDown) {
     const { brokerId, leadershipsKept } = message.brokerShuttingDown;

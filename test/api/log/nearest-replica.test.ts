@@ -9,20 +9,20 @@ import { brokers } from '../../metadata/image-fixture.ts';
  * Brokers 1 and 2 are in rack a, broker 3 in rack b, and broker 4 has no rack. Broker 1 leads a partition on all
  * of them.
  */
-function racked(): { readonly stage: DecisionHarness; readonly near: (asked: number, rack: string) => unknown } {
-  const stage = new DecisionHarness();
+function racked(): { readonly harness: DecisionHarness; readonly near: (asked: number, rack: string) => unknown } {
+  const harness = new DecisionHarness();
   for (const [number, rack] of [
     [1, 'a'],
     [2, 'a'],
     [3, 'b'],
     [4, undefined],
   ] as const)
-    stage.registerAndUnfence(number, 1, { rack });
-  stage.request(createTopic('t', { assignments: [brokers(1, 2, 3, 4)] }));
-  const topicId = stage.image.topicIdsByName.get('t');
+    harness.registerAndUnfence(number, 1, { rack });
+  harness.request(createTopic('t', { assignments: [brokers(1, 2, 3, 4)] }));
+  const topicId = harness.image.topicIdsByName.get('t');
   if (topicId === undefined) throw new Error('there is such a topic');
   const place = { topicId, partition: 0 };
-  return { stage, near: (asked, rack) => nearestReplica(stage.image, place, { asked: brokerId(asked), rack }) };
+  return { harness, near: (asked, rack) => nearestReplica(harness.image, place, { asked: brokerId(asked), rack }) };
 }
 
 test('a reader is directed to an in-sync replica in its rack, preferably the leader', () => {
@@ -39,14 +39,14 @@ test('a reader stays at its replica in its own rack, and when no replica is near
 });
 
 test('a reader is never directed to a replica that is fenced or out of sync', () => {
-  const { stage, near } = racked();
-  const topicId = stage.image.topicIdsByName.get('t');
+  const { harness, near } = racked();
+  const topicId = harness.image.topicIdsByName.get('t');
   if (topicId === undefined) throw new Error('there is such a topic');
-  const { leaderEpoch, partitionEpoch: before } = stage.partition('t');
+  const { leaderEpoch, partitionEpoch: before } = harness.partition('t');
   const epochs = { leaderEpoch, partitionEpoch: partitionEpoch(before + 1) };
-  stage.replay([{ type: 'partition-changed', topicId, partition: 0, ...epochs, inSync: brokers(1, 2, 4) }]);
+  harness.replay([{ type: 'partition-changed', topicId, partition: 0, ...epochs, inSync: brokers(1, 2, 4) }]);
   expect(near(1, 'b')).toBeUndefined();
   const fenced = racked();
-  fenced.stage.fence(3);
+  fenced.harness.fence(3);
   expect(fenced.near(1, 'b')).toBeUndefined();
 });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { readsAtOnceMax, ReadLimiter } from '../../../src/api/server/read-limiter.ts';
 
 /** Reads that the test completes one after the other. */
-function stage() {
+function harness() {
   const turns = new ReadLimiter();
   const begun: string[] = [];
   const ends: (() => void)[] = [];
@@ -19,7 +19,7 @@ function stage() {
 }
 
 test('few reads run at once, and connections take turns however many reads one of them sends', async () => {
-  const { begun, ask, endOne } = stage();
+  const { begun, ask, endOne } = harness();
   for (let count = 0; count < 100; count += 1) ask('greedy');
   ask('modest');
   ask('other');
@@ -31,7 +31,7 @@ test('few reads run at once, and connections take turns however many reads one o
 });
 
 test('a failed read releases its permit', async () => {
-  const { turns, begun, ask } = stage();
+  const { turns, begun, ask } = harness();
   const failing = () => Promise.reject(new Error('the disk says no'));
   for (let count = 0; count < 2 * readsAtOnceMax; count += 1)
     await expect(turns.run('unlucky', failing)).rejects.toThrow('the disk says no');

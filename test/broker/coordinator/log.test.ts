@@ -16,33 +16,33 @@ const entryOf = (name: string): GroupLogEntry => {
 };
 
 test('a coordinator loads its groups although a part of the only group log is damaged', async () => {
-  const stage = await new ReplicaHarness({ replicas: 1 }).start();
-  const { clock, ports } = stage.storage;
+  const harness = await new ReplicaHarness({ replicas: 1 }).start();
+  const { clock, ports } = harness.storage;
   const log = new CoordinatorLog({
-    partitionHandle: stage.handle(1),
-    leaderEpoch: leaderEpoch(stage.controller.current.leaderEpoch),
+    partitionHandle: harness.handle(1),
+    leaderEpoch: leaderEpoch(harness.controller.current.leaderEpoch),
     codec: groupLogCodec,
     clock: { monotonicMs: () => clock.monotonicMs(), wallMs: () => clock.monotonicMs() },
     isOnlyReplica: () => true,
   });
-  for (const name of ['first', 'second', 'third']) await stage.storage.waitFor(log.write([entryOf(name)]));
+  for (const name of ['first', 'second', 'third']) await harness.storage.waitFor(log.write([entryOf(name)]));
   // The broker writes the records after the damaged part a little later.
-  await stage.advance(100);
-  const file = await stage.storage.waitFor(
+  await harness.advance(100);
+  const file = await harness.storage.waitFor(
     ports.disk.openFile('broker-1/orders-0/00000000000000000000.log', 'existing'),
   );
-  const sizeBytes = await stage.storage.waitFor(file.sizeBytes());
+  const sizeBytes = await harness.storage.waitFor(file.sizeBytes());
   // The damage is in the second of three batches of about the same size.
-  await stage.storage.waitFor(file.write(Math.floor(sizeBytes / 2), [Uint8Array.of(255)]));
+  await harness.storage.waitFor(file.write(Math.floor(sizeBytes / 2), [Uint8Array.of(255)]));
   const groups: string[] = [];
-  const loaded = await stage.storage.waitFor(
+  const loaded = await harness.storage.waitFor(
     log.load((entry) => {
       if (entry.type === 'group') groups.push(entry.groupId);
     }),
   );
   expect(loaded).toMatchObject({ ok: true, value: { recordCount: 2, unreadableCount: 1 } });
   expect(groups).toEqual(['first', 'third']);
-  expect(stage.bugs).toEqual([]);
+  expect(harness.bugs).toEqual([]);
 });
 
 test('a write with a record that does not fit into a batch is refused, and writes none of its records', async () => {

@@ -21,7 +21,7 @@ test('T10: compaction stops before the segment with the first open transaction',
     maxTimestampMs: 1,
   });
   const planUpTo = (lastStableOffset: number): number | undefined => {
-    const facts = {
+    const summary = {
       sealed: [segment(0), segment(10), segment(20)],
       active: { ...segment(30), firstTimestampMs: 1 },
       localLogStartOffset: offset(0),
@@ -31,7 +31,7 @@ test('T10: compaction stops before the segment with the first open transaction',
     const replica = {
       key: { topicId: topicOf(1), partition: 0 },
       view: { metadata: { inSync: [1], replicas: [1] }, lastStableOffset: offset(lastStableOffset) },
-      log: { failure: undefined, damaged: [], compaction: { facts } },
+      log: { failure: undefined, damaged: [], compaction: { summary } },
     };
     return compactionPlanFor(replica, image, 2)?.upTo;
   };

@@ -68,52 +68,52 @@ test('the reserve file is deleted when the disk is almost full, and created agai
 });
 
 test('a broker keeps a reserve file, but not directly after its start', async () => {
-  const stage = new DiskSpaceHarness(1_000_000);
-  await stage.run(5_000);
-  expect(stage.usedBytes).toBe(0);
-  await stage.run(10_000);
-  expect(stage.usedBytes).toBe(fileBytes);
-  stage.have(fileBytes);
-  await stage.run(2_000);
-  expect(stage.on.isFull).toBe(true);
-  expect(stage.usedBytes).toBe(0);
-  stage.have(1_000_000);
-  await stage.run(2_000);
-  expect(stage.on.isFull).toBe(false);
-  expect(stage.usedBytes).toBe(fileBytes);
+  const harness = new DiskSpaceHarness(1_000_000);
+  await harness.run(5_000);
+  expect(harness.usedBytes).toBe(0);
+  await harness.run(10_000);
+  expect(harness.usedBytes).toBe(fileBytes);
+  harness.have(fileBytes);
+  await harness.run(2_000);
+  expect(harness.on.isFull).toBe(true);
+  expect(harness.usedBytes).toBe(0);
+  harness.have(1_000_000);
+  await harness.run(2_000);
+  expect(harness.on.isFull).toBe(false);
+  expect(harness.usedBytes).toBe(fileBytes);
 });
 
 test('the faster free space shrinks, the more often it is checked', async () => {
-  const stage = new DiskSpaceHarness(2 * reserveBytes);
-  await stage.run(100);
+  const harness = new DiskSpaceHarness(2 * reserveBytes);
+  await harness.run(100);
   // The writes fill all space above the reserve within one normal check interval.
   for (let step = 1; step <= 10; step += 1) {
-    stage.appendedBytes += reserveBytes / 10;
-    stage.have(2 * reserveBytes - stage.appendedBytes);
-    await stage.run(150);
+    harness.appendedBytes += reserveBytes / 10;
+    harness.have(2 * reserveBytes - harness.appendedBytes);
+    await harness.run(150);
   }
-  stage.have(reserveBytes - 1);
-  await stage.run(150);
-  expect(stage.on.isFull).toBe(true);
+  harness.have(reserveBytes - 1);
+  await harness.run(150);
+  expect(harness.on.isFull).toBe(true);
 });
 
 test('deleted files are removed before a record is rejected, oldest first, and only as many as needed', async () => {
   const roomyBytes = 1e9;
-  const stage = new DiskSpaceHarness(roomyBytes);
+  const harness = new DiskSpaceHarness(roomyBytes);
   const removed: string[] = [];
-  const { clock } = stage.simulation.world;
+  const { clock } = harness.simulation.world;
   const remove = (name: string, roomBytes: number): void =>
-    void stage.on.removals.add({ clock, delayMs: 60_000 }, async () => {
+    void harness.on.removals.add({ clock, delayMs: 60_000 }, async () => {
       removed.push(name);
-      stage.have(roomBytes);
+      harness.have(roomBytes);
     });
   remove('one', 1e8);
   remove('another', roomyBytes);
   remove('the newest', roomyBytes);
-  await stage.run(5_000);
+  await harness.run(5_000);
   expect(removed).toEqual([]);
-  stage.have(reserveBytes / 2);
-  await stage.run(5_000);
+  harness.have(reserveBytes / 2);
+  await harness.run(5_000);
   expect(removed).toEqual(['one', 'another']);
-  expect(stage.fullLooks).toBe(0);
+  expect(harness.fullLooks).toBe(0);
 });

@@ -4,23 +4,23 @@ import { testBatch } from '../../partition/batch-fixture.ts';
 import { ReplicaHarness } from './replica-harness.ts';
 
 test('P11: a replica that may lack records still reports it when its log is reopened after a full disk', async () => {
-  const stage = await new ReplicaHarness({ replicas: 2, settings: { flush: { type: 'never' } } }).start();
-  await stage.produce(1, 'acknowledged');
-  await stage.stop(2);
-  await stage.open(2, { areUnflushedWritesKept: false });
-  const { reopenState, view } = stage.replica(2);
+  const harness = await new ReplicaHarness({ replicas: 2, settings: { flush: { type: 'never' } } }).start();
+  await harness.produce(1, 'acknowledged');
+  await harness.stop(2);
+  await harness.open(2, { areUnflushedWritesKept: false });
+  const { reopenState, view } = harness.replica(2);
   expect(view.mayHaveLostRecords).toBe(true);
-  await stage.stop(2);
-  await stage.open(2, { areUnflushedWritesKept: false, reopenState });
-  expect(stage.replica(2).view.mayHaveLostRecords).toBe(true);
-  expect(stage.bugs).toEqual([]);
+  await harness.stop(2);
+  await harness.open(2, { areUnflushedWritesKept: false, reopenState });
+  expect(harness.replica(2).view.mayHaveLostRecords).toBe(true);
+  expect(harness.bugs).toEqual([]);
 });
 
 test('I3: a log start ignores the producer state of a damaged batch', async () => {
-  const stage = await new ReplicaHarness({ replicas: 1 }).start();
-  for (const sequence of [0, 1]) await stage.produce(1, testBatch('of a producer', { id: 7, sequence }));
-  await stage.stop(1);
-  const { disk } = stage.storage.ports;
+  const harness = await new ReplicaHarness({ replicas: 1 }).start();
+  for (const sequence of [0, 1]) await harness.produce(1, testBatch('of a producer', { id: 7, sequence }));
+  await harness.stop(1);
+  const { disk } = harness.storage.ports;
   const folder = 'broker-1/orders-0';
   const damage = async (): Promise<void> => {
     for (const name of await disk.list(folder))
@@ -33,8 +33,8 @@ test('I3: a log start ignores the producer state of a damaged batch', async () =
     await file.sync();
     await file.close();
   };
-  await stage.storage.waitFor(damage());
-  await stage.restart(1);
-  expect(stage.replica(1).view.producerTable.producers.map((state) => state.producerId)).toEqual([7]);
-  expect(stage.bugs).toEqual([]);
+  await harness.storage.waitFor(damage());
+  await harness.restart(1);
+  expect(harness.replica(1).view.producerTable.producers.map((state) => state.producerId)).toEqual([7]);
+  expect(harness.bugs).toEqual([]);
 });

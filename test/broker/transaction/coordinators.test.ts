@@ -75,7 +75,7 @@ function memoryLog(): PartitionHandle {
   return handle as PartitionHandle;
 }
 
-class CoordinatorStage {
+class CoordinatorHarness {
   readonly clock = new ManualClock();
   readonly faults: unknown[] = [];
   readonly markers: Uint8Array[] = [];
@@ -149,22 +149,22 @@ class CoordinatorStage {
 }
 
 test('the coordinator responds while thousands of transactions wait for a partition without a leader', async () => {
-  const stage = new CoordinatorStage();
-  const service = await stage.start(
+  const harness = new CoordinatorHarness();
+  const service = await harness.start(
     'prepare-abort',
     Array.from({ length: 3_000 }, () => withoutLeader),
   );
   const describe = () => service.request('app-0', { type: 'describe', transactionalId: 'app-0' });
   await expect.poll(describe).toMatchObject({ type: 'done' });
-  expect(stage.faults).toEqual([]);
+  expect(harness.faults).toEqual([]);
   service.stop();
 });
 
 test('the metrics contain the number of open transactions and the age of the oldest one', async () => {
-  const stage = new CoordinatorStage();
-  const service = await stage.start('ongoing', [onThisBroker, onThisBroker]);
+  const harness = new CoordinatorHarness();
+  const service = await harness.start('ongoing', [onThisBroker, onThisBroker]);
   await expect.poll(() => service.list(0)).toMatchObject({ type: 'done' });
-  stage.clock.advance(5_000);
+  harness.clock.advance(5_000);
   const page = new MetricsPage();
   service.writeMetrics(page);
   expect(page.text()).toContain('\nodradek_transactions_open 2\n');
@@ -173,10 +173,10 @@ test('the metrics contain the number of open transactions and the age of the old
 });
 
 test('a broker that does not respond delays only the transactions in its own partitions', async () => {
-  const stage = new CoordinatorStage();
+  const harness = new CoordinatorHarness();
   const silent = Array.from({ length: 1_000 }, () => onSilentBroker);
-  const service = await stage.start('prepare-commit', [...silent, onThisBroker]);
-  await expect.poll(() => stage.markers).toHaveLength(1);
+  const service = await harness.start('prepare-commit', [...silent, onThisBroker]);
+  await expect.poll(() => harness.markers).toHaveLength(1);
   service.stop();
 });
 
@@ -184,23 +184,23 @@ test.each([
   ['writes the missing marker of a transaction', 5, 1],
   ['T4: writes no marker if the partition already has a later transaction', 9, 0],
 ])('the coordinator %s', async (_does, openSince, markers) => {
-  const stage = new CoordinatorStage();
+  const harness = new CoordinatorHarness();
   const open: OpenTransaction = { producerId: producerId(12), producerEpoch: 0, firstOffset: offset(5) };
   const view = { role: 'leader', leaderEpoch: leaderEpoch(0), transactions: { openTransactions: [open] } };
   const drivers = () =>
     [{ key: onThisBroker, view }] as object as ReturnType<TransactionCoordinatorServiceOptions['drivers']>;
-  const service = await stage.start('complete-commit', [onThisBroker], drivers);
-  stage.openSince = offset(openSince);
+  const service = await harness.start('complete-commit', [onThisBroker], drivers);
+  harness.openSince = offset(openSince);
   const add = () => {
     const producer = { transactionalId: 'app-0', producerId: producerId(12), producerEpoch: 0 };
     return service.request('app-0', { type: 'add', ...producer, partitions: [], groups: [] });
   };
   for (let checks = 0; checks < 8; checks += 1) {
-    stage.clock.advance(10_000);
+    harness.clock.advance(10_000);
     await expect.poll(() => service.list(0)).toMatchObject({ type: 'done' });
   }
   await expect.poll(add).toMatchObject({ type: 'done' });
-  expect(stage.markers).toHaveLength(markers);
+  expect(harness.markers).toHaveLength(markers);
   service.stop();
 });
 
@@ -214,25 +214,25 @@ test.each([
 ] as const)(
   'the next transaction begins without a retry when the markers are written (%s)',
   async (_name, command, answer) => {
-    const stage = new CoordinatorStage();
-    stage.acceptsMarkers = false;
-    const service = await stage.start('prepare-commit', [onThisBroker]);
+    const harness = new CoordinatorHarness();
+    harness.acceptsMarkers = false;
+    const service = await harness.start('prepare-commit', [onThisBroker]);
     await expect.poll(() => service.list(0)).toMatchObject({ type: 'done' });
     const producer = { transactionalId: 'app-0', producerId: producerId(12), producerEpoch: 0 };
     const begun = service.request('app-0', { ...command, ...producer });
     await service.list(0);
-    stage.acceptsMarkers = true;
-    stage.clock.advance(20);
+    harness.acceptsMarkers = true;
+    harness.clock.advance(20);
     expect(await begun).toMatchObject({ answer });
     service.stop();
   },
 );
 
 test('T6: after an unclean election, the coordinator fences its producers and assigns new producer ids', async () => {
-  const stage = new CoordinatorStage();
-  stage.image = afterUncleanElection;
+  const harness = new CoordinatorHarness();
+  harness.image = afterUncleanElection;
   // The log contains epoch 0. The previous coordinator has also assigned epoch 1, but this record is lost.
-  const service = await stage.start('ongoing', [onThisBroker]);
+  const service = await harness.start('ongoing', [onThisBroker]);
   const transactionalId = 'app-0';
   const ofEpoch = (id: number, producerEpoch: number) =>
     ({ type: 'add', transactionalId, producerId: producerId(id), producerEpoch, partitions: [], groups: [] }) as const;
@@ -240,14 +240,14 @@ test('T6: after an unclean election, the coordinator fences its producers and as
     await expect
       .poll(() => service.request(transactionalId, ofEpoch(12, epoch)))
       .toMatchObject({ problem: { type: 'producer-fenced' } });
-  await expect.poll(() => stage.markers).toHaveLength(1);
+  await expect.poll(() => harness.markers).toHaveLength(1);
   const init = { type: 'init-producer', transactionalId, timeoutMs: 1_000, current: undefined } as const;
   await expect
     .poll(() => service.request(transactionalId, { ...init, newProducerId: producerId(24) }))
     .toMatchObject({ answer: { producerId: 24, producerEpoch: 0 } });
   service.stop();
   // The new producer id is still valid for the next coordinator.
-  const next = stage.load();
+  const next = harness.load();
   await expect.poll(() => next.request(transactionalId, ofEpoch(24, 0))).toMatchObject({ type: 'done' });
   next.stop();
 });
@@ -257,15 +257,15 @@ test.each([
   ['discards the offsets of an unknown producer', 'ongoing', 24, 1],
   ['keeps the offsets of an open transaction', 'ongoing', 12, 0],
 ] as const)('T9: after a minute, a group %s', async (_does, phase, id, aborts) => {
-  const stage = new CoordinatorStage();
+  const harness = new CoordinatorHarness();
   const pending = { groupId: billing, producerId: producerId(id), transaction: 1 };
-  stage.pendingOffsets = [{ ...pending, producerEpoch: 0 }];
-  const service = await stage.start(phase, [phase === 'ongoing' ? billing : undefined]);
+  harness.pendingOffsets = [{ ...pending, producerEpoch: 0 }];
+  const service = await harness.start(phase, [phase === 'ongoing' ? billing : undefined]);
   for (let checks = 0; checks < 8; checks += 1) {
-    stage.clock.advance(10_000);
+    harness.clock.advance(10_000);
     await expect.poll(() => service.list(0)).toMatchObject({ type: 'done' });
   }
   const abort = { type: 'end-transaction', ...pending, outcome: 'abort' };
-  expect(stage.groupCommands).toEqual(Array.from({ length: aborts }, () => abort));
+  expect(harness.groupCommands).toEqual(Array.from({ length: aborts }, () => abort));
   service.stop();
 });

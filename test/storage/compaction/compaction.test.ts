@@ -21,36 +21,36 @@ import { compactOnce, compactImmediately, remainingRecords, keyedBatch, describe
 import { openLog, readAll, tinySettings } from '../log/fixture.ts';
 import { StorageHarness } from '../harness.ts';
 
-interface Stage {
-  readonly stage: StorageHarness;
+interface Harness {
+  readonly harness: StorageHarness;
   readonly log: PartitionLog;
   /** Appends these records as batches in a separate segment. */
   readonly segment: (...batches: readonly (readonly string[])[]) => Promise<void>;
 }
 
-async function opened(settings: Partial<LogSettings> = {}): Promise<Stage> {
-  const stage = new StorageHarness(1);
-  const log = await stage.waitFor(
-    openLog(stage, { settings: { ...tinySettings, segmentBytesMax: 100_000, ...settings } }),
+async function opened(settings: Partial<LogSettings> = {}): Promise<Harness> {
+  const harness = new StorageHarness(1);
+  const log = await harness.waitFor(
+    openLog(harness, { settings: { ...tinySettings, segmentBytesMax: 100_000, ...settings } }),
   );
   return {
-    stage,
+    harness,
     log,
     segment: async (...batches) => {
-      for (const texts of batches) await stage.waitFor(log.append([keyedBatch({ at: log.logEndOffset }, texts)]));
-      await stage.waitFor(log.roll());
+      for (const texts of batches) await harness.waitFor(log.append([keyedBatch({ at: log.logEndOffset }, texts)]));
+      await harness.waitFor(log.roll());
     },
   };
 }
 
 test('the last record of each key keeps its offset, and the active segment is not compacted', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1', 'b=1'], ['a=2'], ['c=1']);
   await segment(['b=2'], ['a=3']);
-  await stage.waitFor(log.append([keyedBatch({ at: 6 }, ['c=2'])]));
-  const end = await stage.waitFor(compactOnce(log));
+  await harness.waitFor(log.append([keyedBatch({ at: 6 }, ['c=2'])]));
+  const end = await harness.waitFor(compactOnce(log));
   expect(end).toMatchObject({ type: 'compacted', upTo: 6, unreadable: [] });
-  expect(await stage.waitFor(describeBatches(log))).toBe('(3) [3:c=1] [4:b=2] [5:a=3] [6:c=2]');
+  expect(await harness.waitFor(describeBatches(log))).toBe('(3) [3:c=1] [4:b=2] [5:a=3] [6:c=2]');
   expect(log.segments.map(({ base, next }) => [base, next])).toEqual([
     [0, 6],
     [6, 7],
@@ -58,38 +58,38 @@ test('the last record of each key keeps its offset, and the active segment is no
 });
 
 test('T10: an aborted record does not delete the committed record with the same key', async () => {
-  const { stage, log } = await opened();
+  const { harness, log } = await opened();
   const identity = { producer: { id: 7, epoch: 0, baseSequence: 0 }, isTransactional: true };
   const append = (texts: readonly string[], more = {}): Promise<void> =>
-    stage.waitFor(log.append([keyedBatch({ at: log.logEndOffset }, texts, more)]));
+    harness.waitFor(log.append([keyedBatch({ at: log.logEndOffset }, texts, more)]));
   await append(['a=1', 'b=1']);
   await append(['a=aborted', 'c=aborted'], identity);
   await append(['b=committed'], { ...identity, producer: { ...identity.producer, id: 8 } });
   await append(['c=1']);
-  await stage.waitFor(log.roll());
+  await harness.waitFor(log.roll());
   const isAborted = (producer: number, baseOffset: number): boolean => producer === 7 && baseOffset === 2;
-  await stage.waitFor(compactOnce(log, { isAborted }));
-  const batches = await stage.waitFor(describeBatches(log));
+  await harness.waitFor(compactOnce(log, { isAborted }));
+  const batches = await harness.waitFor(describeBatches(log));
   expect(batches).toMatch(/^\[0:a=1\].*\[4:b=committed\] \[5:c=1\]$/);
   expect(batches).not.toContain('aborted');
 });
 
 test('T10: the marker of a committed transaction is deleted after its batches', async () => {
-  const { stage, log } = await opened();
+  const { harness, log } = await opened();
   const append = (texts: readonly string[], identity: BatchIdentity): Promise<void> =>
-    stage.waitFor(log.append([keyedBatch({ at: log.logEndOffset }, texts, identity)]));
+    harness.waitFor(log.append([keyedBatch({ at: log.logEndOffset }, texts, identity)]));
   const transact = async (text: string, outcome: TransactionOutcome, id = 12): Promise<void> => {
     const producer = { id, epoch: 0, baseSequence: 0 };
     await append([text], { producer, isTransactional: true });
     const bytes = encodeMarker({ outcome, coordinatorEpoch: 1 }, { producerId: id, producerEpoch: 0, timestampMs: 1 });
     new BatchHeader(bytes).assign({ baseOffset: log.logEndOffset, leaderEpoch: leaderEpoch(1) });
-    await stage.waitFor(log.append([storedBatch(bytes)]));
+    await harness.waitFor(log.append([storedBatch(bytes)]));
   };
   const compact = async (nowMs = someTimeMs): Promise<string> => {
-    await stage.waitFor(log.roll());
+    await harness.waitFor(log.roll());
     const isAborted = (_: number, baseOffset: number): boolean => baseOffset === 2;
-    await stage.waitFor(compactOnce(log, { isAborted, nowMs }));
-    return stage.waitFor(describeBatches(log));
+    await harness.waitFor(compactOnce(log, { isAborted, nowMs }));
+    return harness.waitFor(describeBatches(log));
   };
   await transact('a=1', 'commit');
   await transact('a=aborted', 'abort');
@@ -106,126 +106,126 @@ test('T10: the marker of a committed transaction is deleted after its batches', 
 });
 
 test('a read at a removed offset returns the next existing record', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1'], ['b=1'], ['a=2'], ['c=1']);
-  await stage.waitFor(compactOnce(log));
-  const read = await stage.waitFor(log.read({ from: offset(0), bytesMax: 10_000, check: 'whole' }));
+  await harness.waitFor(compactOnce(log));
+  const read = await harness.waitFor(log.read({ from: offset(0), bytesMax: 10_000, check: 'whole' }));
   expect(read.ok && read.value.nextOffset).toBe(4);
-  expect((await stage.waitFor(remainingRecords(log))).map(({ offset: at }) => at)).toEqual([1, 2, 3]);
+  expect((await harness.waitFor(remainingRecords(log))).map(({ offset: at }) => at)).toEqual([1, 2, 3]);
 });
 
 test('a placeholder batch can be read from any of its offsets', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1'], ['a=2'], ['a=3'], ['a=4'], ['b=1']);
   await segment(['a=5']);
-  await stage.waitFor(compactOnce(log));
-  expect(await stage.waitFor(describeBatches(log))).toBe('(4) [4:b=1] [5:a=5]');
-  const batches = await stage.waitFor(readAll(log, 10_000, offset(2)));
+  await harness.waitFor(compactOnce(log));
+  expect(await harness.waitFor(describeBatches(log))).toBe('(4) [4:b=1] [5:a=5]');
+  const batches = await harness.waitFor(readAll(log, 10_000, offset(2)));
   expect(batches[0]).toHaveLength(61);
   expect(new BatchHeader(batches[0] ?? new Uint8Array(0)).baseOffset).toBe(2);
-  const read = await stage.waitFor(log.read({ from: offset(2), bytesMax: 1, check: 'whole' }));
+  const read = await harness.waitFor(log.read({ from: offset(2), bytesMax: 1, check: 'whole' }));
   expect(read).toMatchObject({ ok: true, value: { nextOffset: 4 } });
 });
 
 test('S16: a placeholder batch ends with its epoch, and the epochs stay unchanged', async () => {
-  const { stage, log } = await opened();
+  const { harness, log } = await opened();
   const batches = [1, 1, 2, 2, 4].map((epoch, at) => keyedBatch({ at, epoch }, [`a=${at}`]));
-  await stage.waitFor(log.append(batches).then(() => log.roll()));
+  await harness.waitFor(log.append(batches).then(() => log.roll()));
   const { epochs } = log;
-  await stage.waitFor(compactOnce(log));
-  expect(await stage.waitFor(describeBatches(log))).toBe('(2) (2) [4:a=4]');
+  await harness.waitFor(compactOnce(log));
+  expect(await harness.waitFor(describeBatches(log))).toBe('(2) (2) [4:a=4]');
   expect(log.epochs).toEqual(epochs);
-  const again = await stage.waitFor(log.close().then(() => openLog(stage)));
+  const again = await harness.waitFor(log.close().then(() => openLog(harness)));
   expect(again.epochs).toEqual(epochs);
   expect(again.damaged).toEqual([]);
 });
 
 test('a tombstone is kept for its retention time, and its removal restores no older record', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1'], ['b=1'], ['a']);
-  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted' });
-  expect(await stage.waitFor(describeBatches(log))).toBe('(1) [1:b=1] [2:a]');
-  expect(await stage.waitFor(compactOnce(log, { nowMs: someTimeMs + 999 }))).toBe(undefined);
+  expect(await harness.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted' });
+  expect(await harness.waitFor(describeBatches(log))).toBe('(1) [1:b=1] [2:a]');
+  expect(await harness.waitFor(compactOnce(log, { nowMs: someTimeMs + 999 }))).toBe(undefined);
   // A replica without the tombstone would keep the deleted record.
-  expect(await stage.waitFor(compactOnce(log, { nowMs: someTimeMs + 1000, isHeldByAll: false }))).toBe(undefined);
-  expect(await stage.waitFor(compactOnce(log, { nowMs: someTimeMs + 1000 }))).toMatchObject({ type: 'compacted' });
-  expect(await stage.waitFor(describeBatches(log))).toBe('(1) [1:b=1] (1)');
-  expect(await stage.waitFor(compactOnce(log, { nowMs: someTimeMs + 9000 }))).toBe(undefined);
+  expect(await harness.waitFor(compactOnce(log, { nowMs: someTimeMs + 1000, isHeldByAll: false }))).toBe(undefined);
+  expect(await harness.waitFor(compactOnce(log, { nowMs: someTimeMs + 1000 }))).toMatchObject({ type: 'compacted' });
+  expect(await harness.waitFor(describeBatches(log))).toBe('(1) [1:b=1] (1)');
+  expect(await harness.waitFor(compactOnce(log, { nowMs: someTimeMs + 9000 }))).toBe(undefined);
 });
 
 test('a record is removed only if its newer record is committed', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1'], ['b=1']);
   await segment(['a=2'], ['b=2']);
-  expect(await stage.waitFor(compactOnce(log, { below: offset(3) }))).toMatchObject({ type: 'compacted', upTo: 2 });
-  expect(await stage.waitFor(describeBatches(log))).toBe('[0:a=1] [1:b=1] [2:a=2] [3:b=2]');
+  expect(await harness.waitFor(compactOnce(log, { below: offset(3) }))).toMatchObject({ type: 'compacted', upTo: 2 });
+  expect(await harness.waitFor(describeBatches(log))).toBe('[0:a=1] [1:b=1] [2:a=2] [3:b=2]');
 });
 
 test('compaction keeps the producer state: the header of a batch without records stays', async () => {
-  const { stage, log } = await opened();
+  const { harness, log } = await opened();
   const producer = (baseSequence: number) => ({ producer: { id: 7, epoch: 0, baseSequence } });
-  for (const at of [0, 1, 2]) await stage.waitFor(log.append([keyedBatch({ at }, [`a=${at}`], producer(at))]));
-  await stage.waitFor(log.roll());
-  await stage.waitFor(compactOnce(log, { remembered: [1, 2] }));
-  expect(await stage.waitFor(describeBatches(log))).toBe('(1) [] [2:a=2]');
+  for (const at of [0, 1, 2]) await harness.waitFor(log.append([keyedBatch({ at }, [`a=${at}`], producer(at))]));
+  await harness.waitFor(log.roll());
+  await harness.waitFor(compactOnce(log, { remembered: [1, 2] }));
+  expect(await harness.waitFor(describeBatches(log))).toBe('(1) [] [2:a=2]');
 });
 
 test('unreadable records are kept unchanged and reported', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1']);
   const garbage = batchOf([{ key: 'a', value: 'garbage', timestampMs: someTimeMs }]);
   garbage.fill(0xff, 61);
   const broken = withNewChecksum(garbage);
   new BatchHeader(broken).assign({ baseOffset: offset(1), leaderEpoch: leaderEpoch(1) });
-  await stage.waitFor(log.append([storedBatch(broken)]));
+  await harness.waitFor(log.append([storedBatch(broken)]));
   await segment(['a=3']);
-  const end = await stage.waitFor(compactOnce(log));
+  const end = await harness.waitFor(compactOnce(log));
   expect(end).toMatchObject({ unreadable: [{ type: 'garbage-records', firstOffset: 1, lastOffset: 1 }] });
-  const [placeholder, kept, last] = await stage.waitFor(readAll(log, 10_000));
+  const [placeholder, kept, last] = await harness.waitFor(readAll(log, 10_000));
   expect([placeholder?.length, kept]).toEqual([61, broken]);
   expect(last).toEqual(keyedBatch({ at: 2 }, ['a=3']).ownedBytes);
 });
 
 test('a compaction pass with a full offset map leaves the rest to the next pass, until all is compacted', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   const keys = Array.from({ length: 200 }, (_, at) => `k${at}`);
   for (const round of [1, 2])
     for (let at = 0; at < keys.length; at += 20) await segment(keys.slice(at, at + 20).map((key) => `${key}=${round}`));
   let passes = 0;
   for (; passes < 50; passes += 1)
-    if ((await stage.waitFor(compactOnce(log, { keyBytesMax: 1024 }))) === undefined) break;
+    if ((await harness.waitFor(compactOnce(log, { keyBytesMax: 1024 }))) === undefined) break;
   expect(passes).toBeGreaterThan(5);
-  const left = await stage.waitFor(remainingRecords(log));
+  const left = await harness.waitFor(remainingRecords(log));
   expect(left.map(({ key, value }) => `${key}=${value}`)).toEqual(keys.map((key) => `${key}=2`));
   expect(log.segments.length).toBeLessThan(4);
 });
 
 test('a log without removable records is not rewritten', async () => {
-  const { stage, log, segment } = await opened({ segmentBytesMax: 200 });
+  const { harness, log, segment } = await opened({ segmentBytesMax: 200 });
   await segment(['a=1'], ['b=1']);
   await segment(['c=1'], ['d=1']);
   const before = log.segments;
-  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted' });
+  expect(await harness.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted' });
   expect(log.segments.slice(0, 2)).toEqual(before.slice(0, 2));
 });
 
 test('records after a truncation are compacted like any new records', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1'], ['b=1'], ['b=2']);
-  await stage.waitFor(compactOnce(log));
-  await stage.waitFor(log.truncate(offset(1)));
+  await harness.waitFor(compactOnce(log));
+  await harness.waitFor(log.truncate(offset(1)));
   await segment(['c=1'], ['c=2']);
-  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted' });
-  expect(await stage.waitFor(describeBatches(log))).toBe('[0:a=1] (1) [2:c=2]');
+  expect(await harness.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted' });
+  expect(await harness.waitFor(describeBatches(log))).toBe('[0:a=1] (1) [2:c=2]');
 });
 
 test('compaction of batches of several megabytes yields after each batch', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   const bombs = 5;
   for (let at = 0; at < bombs; at += 1) {
     const bytes = batchOf([{ key: `${at}`, value: 'x'.repeat(2 * 1024 * 1024), timestampMs: 1 }], {}, 'zstd');
     new BatchHeader(bytes).assign({ baseOffset: offset(at), leaderEpoch: leaderEpoch(1) });
-    await stage.waitFor(log.append([storedBatch(bytes)]));
+    await harness.waitFor(log.append([storedBatch(bytes)]));
   }
   await segment();
   let turns = 0;
@@ -233,13 +233,13 @@ test('compaction of batches of several megabytes yields after each batch', async
     if (bytes === 0) turns += 1;
     return true;
   };
-  expect(await stage.waitFor(compactOnce(log, { pace }))).toMatchObject({ type: 'compacted' });
+  expect(await harness.waitFor(compactOnce(log, { pace }))).toMatchObject({ type: 'compacted' });
   // The compaction reads batches once for their keys and once to filter them.
   expect(turns).toBe(2 * bombs);
 });
 
 test('a compaction pass does not start if the log was truncated after the plan was made', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1'], ['b=1']);
   // The log now contains a committed record at the offset of the aborted record.
   const beforePass = async (): Promise<void> => {
@@ -248,13 +248,13 @@ test('a compaction pass does not start if the log was truncated after the plan w
     await log.roll();
   };
   const isAborted = (_: number, baseOffset: number): boolean => baseOffset === 1;
-  const outcome = await stage.waitFor(compactOnce(log, { isAborted, beforePass }));
+  const outcome = await harness.waitFor(compactOnce(log, { isAborted, beforePass }));
   expect(outcome).toEqual({ type: 'interrupted', why: 'changed' });
-  expect(await stage.waitFor(describeBatches(log))).toBe('[0:a=1] [1:c=committed]');
+  expect(await harness.waitFor(describeBatches(log))).toBe('[0:a=1] [1:c=committed]');
 });
 
 test('a log that is truncated during a compaction pass keeps the records that the pass would have removed', async () => {
-  const { stage, log, segment } = await opened({ segmentBytesMax: 100 });
+  const { harness, log, segment } = await opened({ segmentBytesMax: 100 });
   await segment(['a=1']);
   await segment(['b=1']);
   await segment(['a=2']);
@@ -265,10 +265,10 @@ test('a log that is truncated during a compaction pass keeps the records that th
     if (pieces === 4) await log.truncate(offset(2));
     return true;
   };
-  expect(await stage.waitFor(compactOnce(log, { pace }))).toMatchObject({ type: 'interrupted' });
-  expect(await stage.waitFor(describeBatches(log))).toBe('[0:a=1] [1:b=1]');
+  expect(await harness.waitFor(compactOnce(log, { pace }))).toMatchObject({ type: 'interrupted' });
+  expect(await harness.waitFor(describeBatches(log))).toBe('[0:a=1] [1:b=1]');
   expect(
-    await stage.waitFor(compactOnce(log, { rule: { ...compactImmediately, dirtyRatioMin: 1 } })),
+    await harness.waitFor(compactOnce(log, { rule: { ...compactImmediately, dirtyRatioMin: 1 } })),
   ).not.toMatchObject({
     type: 'interrupted',
   });
@@ -318,18 +318,18 @@ function linkedLz4Batch(): Uint8Array {
 }
 
 test('a batch that would grow too much is kept, and the tombstone of its record does not expire', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   const batch = linkedLz4Batch();
-  await stage.waitFor(log.append([storedBatch(batch)]));
+  await harness.waitFor(log.append([storedBatch(batch)]));
   await segment(['a']);
-  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted', oversized: [0] });
+  expect(await harness.waitFor(compactOnce(log))).toMatchObject({ type: 'compacted', oversized: [0] });
   for (const step of [1, 2, 3]) {
     await segment([`c${step}`]);
-    await stage.waitFor(compactOnce(log, { nowMs: someTimeMs + step * 10_000 }));
+    await harness.waitFor(compactOnce(log, { nowMs: someTimeMs + step * 10_000 }));
   }
-  const [first] = await stage.waitFor(readAll(log, 700));
+  const [first] = await harness.waitFor(readAll(log, 700));
   expect(first?.length).toBe(batch.length);
-  expect(await stage.waitFor(remainingRecords(log))).toContainEqual({ offset: 2, key: 'a', value: null });
+  expect(await harness.waitFor(remainingRecords(log))).toContainEqual({ offset: 2, key: 'a', value: null });
 });
 
 test('a filtered batch may grow, but must fit into a message and into its segment', () => {
@@ -341,23 +341,23 @@ test('a filtered batch may grow, but must fit into a message and into its segmen
 });
 
 test('a compaction pass over more than 2^32 offsets ends at a batch boundary', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   const boundary = 2 ** 32 - 3;
   for (const next of [2 ** 31, boundary]) {
     const range = { baseOffset: log.logEndOffset, nextOffset: offset(next), leaderEpoch: leaderEpoch(1) };
-    await stage.waitFor(log.append([storedBatch(placeholderBatch({ ...range, maxTimestampMs: someTimeMs }))]));
+    await harness.waitFor(log.append([storedBatch(placeholderBatch({ ...range, maxTimestampMs: someTimeMs }))]));
   }
-  await stage.waitFor(log.append([keyedBatch({ at: boundary }, ['a=1', 'a=2'])]));
+  await harness.waitFor(log.append([keyedBatch({ at: boundary }, ['a=1', 'a=2'])]));
   await segment(['b=1']);
-  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ upTo: boundary });
-  expect(await stage.waitFor(compactOnce(log))).toMatchObject({ upTo: boundary + 3 });
-  expect((await stage.waitFor(remainingRecords(log))).map(({ value }) => value)).toEqual(['2', '1']);
+  expect(await harness.waitFor(compactOnce(log))).toMatchObject({ upTo: boundary });
+  expect(await harness.waitFor(compactOnce(log))).toMatchObject({ upTo: boundary + 3 });
+  expect((await harness.waitFor(remainingRecords(log))).map(({ value }) => value)).toEqual(['2', '1']);
 });
 
 test('a compaction pass can start within a batch', async () => {
-  const { stage, log, segment } = await opened();
+  const { harness, log, segment } = await opened();
   await segment(['a=1', 'a=2']);
-  const facts = { ...log.compaction.facts, below: log.logEndOffset, isHeldByAll: true };
+  const facts = { ...log.compaction.summary, below: log.logEndOffset, isHeldByAll: true };
   const pass = log.compaction.run({
     plan: { ...planCompaction(compactImmediately, facts, someTimeMs), from: offset(1) },
     nowMs: someTimeMs,
@@ -366,6 +366,6 @@ test('a compaction pass can start within a batch', async () => {
     remembered: new Set(),
     throttle: () => Promise.resolve(true),
   });
-  expect(await stage.waitFor(pass)).toMatchObject({ upTo: 2 });
-  expect(await stage.waitFor(describeBatches(log))).toBe('[1:a=2]');
+  expect(await harness.waitFor(pass)).toMatchObject({ upTo: 2 });
+  expect(await harness.waitFor(describeBatches(log))).toBe('[1:a=2]');
 });

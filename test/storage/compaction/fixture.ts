@@ -67,7 +67,7 @@ export async function compactOnce(
   options: CompactOptions = {},
 ): Promise<CompactionOutcome | undefined> {
   const { rule = compactImmediately, nowMs = someTimeMs, below = log.logEndOffset, isHeldByAll = true } = options;
-  const plan = planCompaction(rule, { ...log.compaction.facts, below, isHeldByAll }, nowMs);
+  const plan = planCompaction(rule, { ...log.compaction.summary, below, isHeldByAll }, nowMs);
   if (plan.nextAction !== 'compact') return undefined;
   await options.beforePass?.();
   return log.compaction.run({

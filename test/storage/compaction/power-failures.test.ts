@@ -29,7 +29,7 @@ const operationsPerLife = 30;
 const keys = ['a', 'b', 'c', 'd', 'e'];
 
 class CompactedLife {
-  readonly stage: StorageHarness;
+  readonly harness: StorageHarness;
   readonly random: SimulatedRandom;
   passes = 0;
   /** Appended batches. A crash can lose the last batches. */
@@ -45,12 +45,12 @@ class CompactedLife {
   #made = 0;
 
   constructor(seed: number) {
-    this.stage = new StorageHarness(seed);
-    this.random = this.stage.random.fork('life');
+    this.harness = new StorageHarness(seed);
+    this.random = this.harness.random.fork('life');
   }
 
   async live(): Promise<void> {
-    const log = await openLog(this.stage, {
+    const log = await openLog(this.harness, {
       settings: { ...tinySettings, segmentBytesMax: 900 },
       onProgress: ({ durable }) => (this.#durable = durable),
     });
@@ -135,17 +135,17 @@ function lastOfEach(records: readonly KeyedRecord[]): readonly KeyedRecord[] {
 
 async function liveOften(seed: number, lives: number): Promise<{ cuts: number; passes: number }> {
   const life = new CompactedLife(seed);
-  const { stage, random } = life;
+  const { harness, random } = life;
   let cuts = 0;
   for (let number = 0; number < lives; number += 1)
     try {
-      const outcome = await stage.interruptAfter(life.live(), random.integerBelow(700));
+      const outcome = await harness.interruptAfter(life.live(), random.integerBelow(700));
       if (outcome === 'cut') cuts += 1;
-      else stage.kill();
+      else harness.kill();
     } catch (cause) {
       throw new Error(`seed ${seed}, life ${number}`, { cause });
     }
-  await stage.waitFor(life.live());
+  await harness.waitFor(life.live());
   return { cuts, passes: life.passes };
 }
 
@@ -162,63 +162,63 @@ test('S15: a power failure at any step of a compaction never loses the last reco
 });
 
 interface LogToClean {
-  readonly stage: StorageHarness;
+  readonly harness: StorageHarness;
   readonly log: PartitionLog;
   readonly written: readonly KeyedRecord[];
 }
 
 async function logToClean(seed: number): Promise<LogToClean> {
-  const stage = new StorageHarness(seed);
-  const log = await stage.waitFor(openLog(stage));
+  const harness = new StorageHarness(seed);
+  const log = await harness.waitFor(openLog(harness));
   const written: KeyedRecord[] = [];
   for (const texts of [['a=1', 'b=1'], ['a=2'], ['c=1'], ['c'], ['b=2']]) {
     const batch = keyedBatch({ at: log.logEndOffset }, texts);
     written.push(...recordsOf(batch.ownedBytes));
-    await stage.waitFor(log.append([batch]).then(() => log.roll()));
+    await harness.waitFor(log.append([batch]).then(() => log.roll()));
   }
-  return { stage, log, written };
+  return { harness, log, written };
 }
 
 /** Verifies the log without opening it. */
-async function damageIn(stage: StorageHarness): Promise<unknown> {
-  const folder = new LogFolder(stage.ports.disk, logFolder, new FileHandles(stage.ports.disk, 3));
-  const verified = await stage.waitFor(verifyLog(folder));
+async function damageIn(harness: StorageHarness): Promise<unknown> {
+  const folder = new LogFolder(harness.ports.disk, logFolder, new FileHandles(harness.ports.disk, 3));
+  const verified = await harness.waitFor(verifyLog(folder));
   return verified.ok && verified.value.findings.filter(({ isDamage }) => isDamage);
 }
 
 test('a power failure after any step of a compaction leaves the old segments or the new ones, and no damage', async () => {
   let cuts = 0;
   for (let cutAt = 0; ; cutAt += 1) {
-    const { stage, log, written } = await logToClean(cutAt);
-    const outcome = await stage.interruptAfter(compactOnce(log), cutAt);
+    const { harness, log, written } = await logToClean(cutAt);
+    const outcome = await harness.interruptAfter(compactOnce(log), cutAt);
     if (outcome !== 'cut') break;
     cuts += 1;
-    expect(await damageIn(stage), `cut at ${cutAt}`).toEqual([]);
-    const again = await stage.waitFor(openLog(stage));
+    expect(await damageIn(harness), `cut at ${cutAt}`).toEqual([]);
+    const again = await harness.waitFor(openLog(harness));
     expect(again.damaged, `cut at ${cutAt}`).toEqual([]);
-    const kept = await stage.waitFor(remainingRecords(again));
+    const kept = await harness.waitFor(remainingRecords(again));
     expect(latestValues(kept)).toEqual(latestValues(written));
     // The next start must finish the same compaction.
-    await stage.waitFor(compactOnce(again));
-    expect(await stage.waitFor(describeBatches(again)), `cut at ${cutAt}`).toBe('(2) [2:a=2] (1) [4:c] [5:b=2]');
-    expect((await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) => name.endsWith('.cleaned'))).toEqual(
-      [],
-    );
+    await harness.waitFor(compactOnce(again));
+    expect(await harness.waitFor(describeBatches(again)), `cut at ${cutAt}`).toBe('(2) [2:a=2] (1) [4:c] [5:b=2]');
+    expect(
+      (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) => name.endsWith('.cleaned')),
+    ).toEqual([]);
   }
   expect(cuts).toBeGreaterThan(30);
 });
 
 /** Counts the disk operations of a compaction until its checkpoint is renamed. */
 async function stepsUntilReported(seed: number): Promise<number> {
-  const { stage, log } = await logToClean(seed);
-  const begunAt = stage.completions;
+  const { harness, log } = await logToClean(seed);
+  const begunAt = harness.completions;
   const named: number[] = [];
   // The store writes the file under a temporary name and then renames it.
-  stage.disk.failNext('folder', (path) => {
-    if (path.endsWith('/checkpoint.partial')) named.push(stage.completions - begunAt);
+  harness.disk.failNext('folder', (path) => {
+    if (path.endsWith('/checkpoint.partial')) named.push(harness.completions - begunAt);
     return false;
   });
-  await stage.waitFor(compactOnce(log));
+  await harness.waitFor(compactOnce(log));
   return named[2] ?? 0;
 }
 
@@ -226,13 +226,13 @@ test('a checkpoint never refers to compacted files whose names are not durable',
   for (let seed = 0; seed < 24; seed += 1) {
     const steps = await stepsUntilReported(seed);
     expect(steps).toBeGreaterThan(0);
-    const { stage, log, written } = await logToClean(seed);
+    const { harness, log, written } = await logToClean(seed);
     // The checkpoint already has its final name. The power failure loses a random part of the other unsynced names.
-    stage.disk.knobs = { ...reliableDisk, powerCut: { ...reliableDisk.powerCut, entrySurvives: 0.7 } };
-    expect(await stage.interruptAfter(compactOnce(log), steps + 1 + (seed % 2))).toBe('cut');
-    expect(await damageIn(stage), `seed ${seed}`).toEqual([]);
-    const again = await stage.waitFor(openLog(stage));
-    const kept = await stage.waitFor(remainingRecords(again));
+    harness.disk.knobs = { ...reliableDisk, powerCut: { ...reliableDisk.powerCut, entrySurvives: 0.7 } };
+    expect(await harness.interruptAfter(compactOnce(log), steps + 1 + (seed % 2))).toBe('cut');
+    expect(await damageIn(harness), `seed ${seed}`).toEqual([]);
+    const again = await harness.waitFor(openLog(harness));
+    const kept = await harness.waitFor(remainingRecords(again));
     expect(latestValues(kept), `seed ${seed}`).toEqual(latestValues(written));
   }
 });

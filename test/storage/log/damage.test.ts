@@ -15,14 +15,14 @@ import { StorageHarness } from '../harness.ts';
 const flushed = 23;
 
 async function leftBehind(how: 'closed' | 'killed'): Promise<StorageHarness> {
-  const stage = new StorageHarness(5);
-  const log = await stage.waitFor(openLog(stage));
-  await stage.waitFor(log.append(batches.slice(0, flushed)));
-  await stage.waitFor(log.flush());
-  await stage.waitFor(log.append(batches.slice(flushed)));
-  if (how === 'closed') await stage.waitFor(log.close());
-  stage.kill();
-  return stage;
+  const harness = new StorageHarness(5);
+  const log = await harness.waitFor(openLog(harness));
+  await harness.waitFor(log.append(batches.slice(0, flushed)));
+  await harness.waitFor(log.flush());
+  await harness.waitFor(log.append(batches.slice(flushed)));
+  if (how === 'closed') await harness.waitFor(log.close());
+  harness.kill();
+  return harness;
 }
 
 function flip(bytes: Uint8Array, bit: number): Uint8Array {
@@ -79,11 +79,11 @@ test.each(['closed', 'killed'] as const)(
     let damagedCount = 0;
     for (const { name, sizeBytes } of names)
       for (let count = 0; count < Math.min(flipsPerFile, sizeBytes * 8); count += 1) {
-        const stage = await leftBehind(how);
+        const harness = await leftBehind(how);
         const bit = flipsPerFile > sizeBytes * 8 ? count : random.integerBelow(sizeBytes * 8);
-        await changeFile(stage, name, (bytes) => flip(bytes, bit));
-        const log = await stage.waitFor(openLog(stage));
-        const lost = expectClassified(log, await stage.waitFor(readPastDamage(log)), `${name} bit ${bit}`);
+        await changeFile(harness, name, (bytes) => flip(bytes, bit));
+        const log = await harness.waitFor(openLog(harness));
+        const lost = expectClassified(log, await harness.waitFor(readPastDamage(log)), `${name} bit ${bit}`);
         const isUnflushedTail = log.report.dropped !== undefined;
         // A batch after an offset gap, or at the start of an epoch, is valid only with its header checksum.
         const costs = name.endsWith('.stamps')
@@ -97,7 +97,7 @@ test.each(['closed', 'killed'] as const)(
         else if (!isUnflushedTail) expect(lost.length, `${name} bit ${bit}`).toBe(1);
         damagedCount += lost.length;
         const next = makeBatch({ at: Math.max(log.logEndOffset, 100), epoch: 9 });
-        await stage.waitFor(log.append([next]).then(() => log.flush()));
+        await harness.waitFor(log.append([next]).then(() => log.flush()));
       }
     expect(damagedCount).toBeGreaterThan(0);
   },
@@ -111,12 +111,12 @@ function isEssential(batch: StoredBatch): boolean {
 async function stageNames(
   how: 'closed' | 'killed',
 ): Promise<readonly { readonly name: string; readonly sizeBytes: number }[]> {
-  const stage = await leftBehind(how);
-  const names = await stage.waitFor(stage.ports.disk.list(logFolder));
+  const harness = await leftBehind(how);
+  const names = await harness.waitFor(harness.ports.disk.list(logFolder));
   const sized: { name: string; sizeBytes: number }[] = [];
   for (const name of names) {
     let sizeBytes = 0;
-    await changeFile(stage, name, (bytes) => {
+    await changeFile(harness, name, (bytes) => {
       sizeBytes = bytes.length;
       return bytes;
     });
@@ -125,22 +125,22 @@ async function stageNames(
   return sized;
 }
 
-async function lastLog(stage: StorageHarness): Promise<string> {
-  const names = await stage.waitFor(stage.ports.disk.list(logFolder));
+async function lastLog(harness: StorageHarness): Promise<string> {
+  const names = await harness.waitFor(harness.ports.disk.list(logFolder));
   return names.findLast((name) => name.endsWith('.log')) ?? '';
 }
 
 test('a last batch that is torn at any length is truncated, and nothing else', async () => {
   const tornBytes = batches.at(-1)?.ownedBytes.length ?? 0;
   for (let missing = 1; missing < tornBytes - 12; missing += 7) {
-    const stage = await leftBehind('killed');
-    await changeFile(stage, await lastLog(stage), (bytes) => bytes.slice(0, bytes.length - missing));
-    const log = await stage.waitFor(openLog(stage));
+    const harness = await leftBehind('killed');
+    await changeFile(harness, await lastLog(harness), (bytes) => bytes.slice(0, bytes.length - missing));
+    const log = await harness.waitFor(openLog(harness));
     expect(log.logEndOffset).toBe(batches.at(-2)?.nextOffset);
     expect(log.report).toMatchObject({ damaged: [], dropped: { from: log.logEndOffset, bytes: tornBytes - missing } });
-    const kept = await stage.waitFor(stage.ports.disk.list(logFolder));
+    const kept = await harness.waitFor(harness.ports.disk.list(logFolder));
     expect(kept).toContain(log.report.dropped?.savedAs);
-    expect((await stage.waitFor(readAll(log))).length).toBe(batches.length - 1);
+    expect((await harness.waitFor(readAll(log))).length).toBe(batches.length - 1);
   }
 });
 
@@ -148,60 +148,64 @@ test.each([
   ['zeros', 0],
   ['noise', 0xa7],
 ])('%s after the last batch are truncated', async (_, byte) => {
-  const stage = await leftBehind('killed');
-  await changeFile(stage, await lastLog(stage), (bytes) => Buffer.concat([bytes, new Uint8Array(300).fill(byte)]));
-  const log = await stage.waitFor(openLog(stage));
+  const harness = await leftBehind('killed');
+  await changeFile(harness, await lastLog(harness), (bytes) => Buffer.concat([bytes, new Uint8Array(300).fill(byte)]));
+  const log = await harness.waitFor(openLog(harness));
   expect(log.report.dropped).toMatchObject({ from: batches.at(-1)?.nextOffset, bytes: 300 });
   expect(log.report.dropped?.savedAs === undefined).toBe(byte === 0);
-  expect((await stage.waitFor(readAll(log))).map(textOf)).toEqual(batches.map(({ ownedBytes }) => textOf(ownedBytes)));
+  expect((await harness.waitFor(readAll(log))).map(textOf)).toEqual(
+    batches.map(({ ownedBytes }) => textOf(ownedBytes)),
+  );
 });
 
 test('S3: missing bytes below the durable offset are damage, and their offsets are not assigned again', async () => {
-  const stage = await leftBehind('closed');
-  await changeFile(stage, await lastLog(stage), (bytes) => bytes.slice(0, 20));
-  const log = await stage.waitFor(openLog(stage));
+  const harness = await leftBehind('closed');
+  await changeFile(harness, await lastLog(harness), (bytes) => bytes.slice(0, 20));
+  const log = await harness.waitFor(openLog(harness));
   expect(log.logEndOffset).toBe(batches.at(-1)?.nextOffset);
-  const found = await stage.waitFor(readPastDamage(log));
+  const found = await harness.waitFor(readPastDamage(log));
   expect(expectClassified(log, found, 'cut').length).toBeGreaterThan(0);
   expect(log.damaged).toEqual(found.refused);
 });
 
 test('damage found by a read is reported, and the next start knows it', async () => {
-  const stage = await leftBehind('closed');
-  await changeFile(stage, await lastLog(stage), (bytes) => flip(bytes, 8 * 70));
+  const harness = await leftBehind('closed');
+  await changeFile(harness, await lastLog(harness), (bytes) => flip(bytes, 8 * 70));
   const reported: DamagedRange[] = [];
-  const log = await stage.waitFor(openLog(stage, { onDamage: (range) => reported.push(range) }));
+  const log = await harness.waitFor(openLog(harness, { onDamage: (range) => reported.push(range) }));
   expect(log.damaged).toEqual([]);
-  const { refused } = await stage.waitFor(readPastDamage(log));
+  const { refused } = await harness.waitFor(readPastDamage(log));
   expect(refused.length).toBe(1);
   expect(reported).toEqual(refused);
-  await stage.waitFor(log.close());
-  stage.powerFailure();
-  expect((await stage.waitFor(openLog(stage))).damaged).toEqual(refused);
+  await harness.waitFor(log.close());
+  harness.powerFailure();
+  expect((await harness.waitFor(openLog(harness))).damaged).toEqual(refused);
 });
 
 test('damage in an unflushed last batch is removed when a start truncates that batch', async () => {
-  const stage = await leftBehind('killed');
-  const log = await stage.waitFor(openLog(stage));
+  const harness = await leftBehind('killed');
+  const log = await harness.waitFor(openLog(harness));
   const last = makeBatch({ at: log.logEndOffset, epoch: 9 }, 'never flushed');
-  await stage.waitFor(log.append([last]));
-  await changeFile(stage, await lastLog(stage), (bytes) => flip(bytes, 8 * (bytes.length - 1)));
-  expect((await stage.waitFor(readPastDamage(log))).refused).toEqual(log.damaged);
+  await harness.waitFor(log.append([last]));
+  await changeFile(harness, await lastLog(harness), (bytes) => flip(bytes, 8 * (bytes.length - 1)));
+  expect((await harness.waitFor(readPastDamage(log))).refused).toEqual(log.damaged);
   expect(log.damaged).toMatchObject([{ from: last.baseOffset, to: last.nextOffset }]);
-  stage.kill();
-  const again = await stage.waitFor(openLog(stage));
+  harness.kill();
+  const again = await harness.waitFor(openLog(harness));
   expect([again.logEndOffset, again.damaged]).toEqual([last.baseOffset, []]);
 });
 
 test('S3: records between two damaged batches are served, whichever damage was found first', async () => {
-  const stage = await leftBehind('closed');
-  const [first = ''] = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
-  const log = await stage.waitFor(openLog(stage, { settings: { ...tinySettings, indexEveryBytes: 4096 } }));
+  const harness = await leftBehind('closed');
+  const [first = ''] = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) =>
+    name.endsWith('.log'),
+  );
+  const log = await harness.waitFor(openLog(harness, { settings: { ...tinySettings, indexEveryBytes: 4096 } }));
   for (const batch of [3, 1]) {
-    await changeFile(stage, first, (bytes) => flip(bytes, 8 * (batch * (batches[0]?.ownedBytes.length ?? 0) + 70)));
-    await stage.waitFor(readPastDamage(log));
+    await changeFile(harness, first, (bytes) => flip(bytes, 8 * (batch * (batches[0]?.ownedBytes.length ?? 0) + 70)));
+    await harness.waitFor(readPastDamage(log));
   }
-  const { served, refused } = await stage.waitFor(readPastDamage(log));
+  const { served, refused } = await harness.waitFor(readPastDamage(log));
   expect([served.size, refused.map(({ from }) => from)]).toEqual([batches.length - 2, [2, 6]]);
 });
 
@@ -209,36 +213,37 @@ test.each([
   ['checkpoint', 'checkpoint.copy'],
   ['checkpoint.copy', 'checkpoint'],
 ])('S8: a %s with a lost write is ignored, and the next start replaces it', async (stale, other) => {
-  const stage = await leftBehind('closed');
+  const harness = await leftBehind('closed');
   let old = new Uint8Array();
-  await changeFile(stage, stale, (bytes) => (old = Uint8Array.from(bytes)));
-  const log = await stage.waitFor(openLog(stage));
-  await stage.waitFor(log.advanceLogStart(offset(9)));
-  await stage.waitFor(log.close());
-  await changeFile(stage, stale, () => old);
-  const found = await stage.waitFor(openLog(stage));
+  await changeFile(harness, stale, (bytes) => (old = Uint8Array.from(bytes)));
+  const log = await harness.waitFor(openLog(harness));
+  await harness.waitFor(log.advanceLogStart(offset(9)));
+  await harness.waitFor(log.close());
+  await changeFile(harness, stale, () => old);
+  const found = await harness.waitFor(openLog(harness));
   expect(found.logStartOffset).toBe(offset(9));
-  stage.kill();
-  await changeFile(stage, other, (bytes) => flip(bytes, 99));
-  expect((await stage.waitFor(openLog(stage))).logStartOffset).toBe(offset(9));
+  harness.kill();
+  await changeFile(harness, other, (bytes) => flip(bytes, 99));
+  expect((await harness.waitFor(openLog(harness))).logStartOffset).toBe(offset(9));
 });
 
 test('S8: a log with two damaged checkpoints is recovered from its batches', async () => {
-  const stage = await leftBehind('closed');
-  for (const name of ['checkpoint', 'checkpoint.copy']) await changeFile(stage, name, (bytes) => flip(bytes, 99));
-  const log = await stage.waitFor(openLog(stage));
+  const harness = await leftBehind('closed');
+  for (const name of ['checkpoint', 'checkpoint.copy']) await changeFile(harness, name, (bytes) => flip(bytes, 99));
+  const log = await harness.waitFor(openLog(harness));
   expect(log.report.rebuilt).toContain('checkpoint');
-  expect((await stage.waitFor(readAll(log))).length).toBe(batches.length);
+  expect((await harness.waitFor(readAll(log))).length).toBe(batches.length);
   expect(log.logEndOffset).toBe(offset(batches.at(-1)?.nextOffset ?? 0));
 });
 
 test('missing side files are created again', async () => {
-  const stage = await leftBehind('closed');
-  const names = await stage.waitFor(stage.ports.disk.list(logFolder));
+  const harness = await leftBehind('closed');
+  const names = await harness.waitFor(harness.ports.disk.list(logFolder));
   for (const name of names.filter((found) => found.endsWith('index')))
-    await stage.waitFor(stage.ports.disk.removeFile(`${logFolder}/${name}`));
-  const log = await stage.waitFor(openLog(stage));
-  for (const bytesMax of [1, 2, 500]) expect((await stage.waitFor(readAll(log, bytesMax))).length).toBe(batches.length);
+    await harness.waitFor(harness.ports.disk.removeFile(`${logFolder}/${name}`));
+  const log = await harness.waitFor(openLog(harness));
+  for (const bytesMax of [1, 2, 500])
+    expect((await harness.waitFor(readAll(log, bytesMax))).length).toBe(batches.length);
   expect(log.damaged).toEqual([]);
 });
 
@@ -247,18 +252,18 @@ test.each([
   ['more', 0x10],
   ['far more', 0x1000],
 ])('a damaged last offset hides no record: %s than the correct one', async (_, change) => {
-  const stage = await leftBehind('closed');
+  const harness = await leftBehind('closed');
   const spoiled = 20;
-  await changeFile(stage, await lastLog(stage), (bytes) => {
+  await changeFile(harness, await lastLog(harness), (bytes) => {
     const at = Buffer.from(bytes).indexOf(batches[spoiled]?.ownedBytes ?? '') + position.lastOffsetDelta;
     const changed = Uint8Array.from(bytes);
     const view = new DataView(changed.buffer);
     view.setInt32(at, view.getInt32(at) ^ change);
     return changed;
   });
-  const log = await stage.waitFor(openLog(stage));
+  const log = await harness.waitFor(openLog(harness));
   const from = offset((batches[spoiled]?.baseOffset ?? 0) + 1);
-  expect(await stage.waitFor(log.read({ from, bytesMax: 1, check: 'whole' }))).toMatchObject({
+  expect(await harness.waitFor(log.read({ from, bytesMax: 1, check: 'whole' }))).toMatchObject({
     ok: false,
     problem: { type: 'damaged' },
   });

@@ -28,14 +28,14 @@ export const tinySettings: LogSettings = {
 };
 
 export async function openLog(
-  stage: StorageHarness,
+  harness: StorageHarness,
   options: Partial<PartitionLogOptions> = {},
 ): Promise<PartitionLog> {
-  const on = new LogDisk(stage.ports.disk, { openFilesMax: 3, flushesMax: 1, indexBytesMax: 2000 });
+  const on = new LogDisk(harness.ports.disk, { openFilesMax: 3, flushesMax: 1, indexBytesMax: 2000 });
   const opened = await PartitionLog.open({
     on,
     path: logFolder,
-    clock: stage.clock,
+    clock: harness.clock,
     settings: tinySettings,
     ...options,
   });
@@ -61,19 +61,19 @@ export const batches: readonly StoredBatch[] = Array.from({ length: 26 }, (_, at
 
 /** Replaces the contents of a file in the folder of the log. */
 export async function changeFile(
-  stage: StorageHarness,
+  harness: StorageHarness,
   name: string,
   change: (bytes: Uint8Array) => Uint8Array,
 ): Promise<void> {
   const write = async (): Promise<void> => {
-    const file = await stage.ports.disk.openFile(`${logFolder}/${name}`, 'existing');
+    const file = await harness.ports.disk.openFile(`${logFolder}/${name}`, 'existing');
     const changed = change(await file.read(0, await file.sizeBytes()));
     await file.truncate(changed.length);
     await file.write(0, [changed]);
     await file.sync();
     await file.close();
   };
-  await stage.waitFor(write());
+  await harness.waitFor(write());
 }
 
 /** Reads all batches of a log with the given read size. */
@@ -99,7 +99,7 @@ export async function readAll(
 
 /** A model of one log across restarts. */
 export class LogHistory {
-  readonly stage: StorageHarness;
+  readonly harness: StorageHarness;
   /** Appended batches. A crash can lose the last batches. */
   batches: StoredBatch[] = [];
   localStart = offset(0);
@@ -116,8 +116,8 @@ export class LogHistory {
   startingAtMost: { readonly local: Offset; readonly partition: Offset } | undefined;
   #made = 0;
 
-  constructor(stage: StorageHarness) {
-    this.stage = stage;
+  constructor(harness: StorageHarness) {
+    this.harness = harness;
   }
 
   get end(): Offset {
@@ -126,7 +126,7 @@ export class LogHistory {
 
   async open(flush: FlushPolicy): Promise<PartitionLog> {
     const settings = { ...tinySettings, flush };
-    const log = await openLog(this.stage, { settings, onProgress: (position) => this.hear(position) });
+    const log = await openLog(this.harness, { settings, onProgress: (position) => this.hear(position) });
     await this.#judge(log);
     return log;
   }

@@ -14,43 +14,45 @@ import { StorageHarness } from '../harness.ts';
 
 /** Opens a log, optionally with one flushed batch, and resets the counters. */
 async function countedLog({ hasBatch = false } = {}): Promise<{
-  stage: StorageHarness;
+  harness: StorageHarness;
   disk: CountingDisk;
   log: PartitionLog;
 }> {
-  const stage = new StorageHarness(1);
-  const disk = new CountingDisk(stage.ports.disk);
-  const log = await stage.waitFor(openLog(stage, { on: new LogDisk(disk), settings: logSettingsDefault }));
-  if (hasBatch) await stage.waitFor(log.append([makeBatch({ at: 0 })]).then(() => log.flush()));
+  const harness = new StorageHarness(1);
+  const disk = new CountingDisk(harness.ports.disk);
+  const log = await harness.waitFor(openLog(harness, { on: new LogDisk(disk), settings: logSettingsDefault }));
+  if (hasBatch) await harness.waitFor(log.append([makeBatch({ at: 0 })]).then(() => log.flush()));
   disk.calls.clear();
-  return { stage, disk, log };
+  return { harness, disk, log };
 }
 
 test('a flushed append is one write and one sync; the header checksum file is written a few times a second', async () => {
-  const { stage, disk, log } = await countedLog({ hasBatch: true });
-  const beganMs = stage.clock.monotonicMs();
+  const { harness, disk, log } = await countedLog({ hasBatch: true });
+  const beganMs = harness.clock.monotonicMs();
   const appends = 100;
   for (let at = 1; at <= appends; at += 1) {
-    await stage.waitFor(log.append([makeBatch({ at })]));
-    await stage.waitFor(log.flush());
+    await harness.waitFor(log.append([makeBatch({ at })]));
+    await harness.waitFor(log.flush());
   }
-  const seconds = (stage.clock.monotonicMs() - beganMs) / 1000;
+  const seconds = (harness.clock.monotonicMs() - beganMs) / 1000;
   expect(disk.calls.get('write log')).toBe(appends);
   expect(disk.calls.get('sync log')).toBe(appends);
   expect(disk.calls.get('write stamps') ?? 0).toBeLessThanOrEqual(1 + 20 * seconds + appends / 128);
   expect(disk.calls.get('sync stamps')).toBeUndefined();
 
   disk.calls.clear();
-  await stage.waitFor(new Promise<void>((resolve) => void stage.clock.callAfterMs(1000, resolve)));
+  await harness.waitFor(new Promise<void>((resolve) => void harness.clock.callAfterMs(1000, resolve)));
   expect([...disk.calls]).toEqual([['write stamps', 1]]);
 });
 
 test('appends that all wait for the disk use one durable write, and otherwise a write without a sync', async () => {
-  const { stage, disk, log } = await countedLog({ hasBatch: true });
-  await stage.waitFor(Promise.all([1, 2].map((at) => log.append([makeBatch({ at })], 'durable'))));
+  const { harness, disk, log } = await countedLog({ hasBatch: true });
+  await harness.waitFor(Promise.all([1, 2].map((at) => log.append([makeBatch({ at })], 'durable'))));
   expect([log.position.durable, [...disk.calls]]).toEqual([3, [['write durably log', 1]]]);
   disk.calls.clear();
-  await stage.waitFor(Promise.all([log.append([makeBatch({ at: 3 })], 'durable'), log.append([makeBatch({ at: 4 })])]));
+  await harness.waitFor(
+    Promise.all([log.append([makeBatch({ at: 3 })], 'durable'), log.append([makeBatch({ at: 4 })])]),
+  );
   expect([log.position.written, disk.calls.get('write log'), disk.calls.get('write durably log')]).toEqual([
     5,
     1,
@@ -60,9 +62,9 @@ test('appends that all wait for the disk use one durable write, and otherwise a 
 
 test('logs on one disk share its flushes, also if they wait for different levels of durability', async () => {
   const tookMs = async (awaited: 'durable' | 'written'): Promise<number> => {
-    const stage = new StorageHarness(1);
-    const on = new LogDisk(stage.ports.disk, { openFilesMax: 100, flushesMax: 2, indexBytesMax: 1_000_000 });
-    const beganMs = stage.clock.monotonicMs();
+    const harness = new StorageHarness(1);
+    const on = new LogDisk(harness.ports.disk, { openFilesMax: 100, flushesMax: 2, indexBytesMax: 1_000_000 });
+    const beganMs = harness.clock.monotonicMs();
     const useLog = async (number: number): Promise<void> => {
       const waiting: { readonly at: number; readonly resolve: () => void }[] = [];
       const onProgress = ({ durable }: LogPosition): void => {
@@ -72,41 +74,41 @@ test('logs on one disk share its flushes, also if they wait for different levels
         }
       };
       const settings = logSettingsDefault;
-      const log = await openLog(stage, { on, settings, onProgress, path: `${logFolder}-${number}` });
+      const log = await openLog(harness, { on, settings, onProgress, path: `${logFolder}-${number}` });
       const produce = async (): Promise<void> => {
         for (let round = 0; round < 40; round += 1) {
           const at = log.logEndOffset;
           const isDurable = new Promise<void>((resolve) => waiting.push({ at, resolve }));
           await log.append([makeBatch({ at })], awaited);
           await isDurable;
-          await new Promise<void>((resolve) => void stage.clock.callAfterMs(0.3, resolve));
+          await new Promise<void>((resolve) => void harness.clock.callAfterMs(0.3, resolve));
         }
       };
       await Promise.all([produce(), produce(), produce(), produce()]);
     };
-    await stage.waitFor(Promise.all(Array.from({ length: 8 }, (_, number) => useLog(number))));
-    return stage.clock.monotonicMs() - beganMs;
+    await harness.waitFor(Promise.all(Array.from({ length: 8 }, (_, number) => useLog(number))));
+    return harness.clock.monotonicMs() - beganMs;
   };
   expect(await tookMs('durable')).toBeLessThan(1.1 * (await tookMs('written')));
 });
 
 test('appends of one turn are one write and one flush, from the first batch on', async () => {
-  const { stage, disk, log } = await countedLog();
+  const { harness, disk, log } = await countedLog();
   const appended = Array.from({ length: 64 }, (_, at) => log.append([makeBatch({ at })]));
-  await stage.waitFor(Promise.all(appended));
-  while (log.position.durable < log.logEndOffset) await stage.waitFor(log.flush());
+  await harness.waitFor(Promise.all(appended));
+  while (log.position.durable < log.logEndOffset) await harness.waitFor(log.flush());
   expect([disk.calls.get('write log'), disk.calls.get('sync log')]).toEqual([1, 1]);
 });
 
 test('a log is read from start to end into one buffer', async () => {
-  const stage = new StorageHarness(1);
-  const log = await stage.waitFor(openLog(stage));
-  await stage.waitFor(log.append(Array.from({ length: 60 }, (_, at) => makeBatch({ at }))));
+  const harness = new StorageHarness(1);
+  const log = await harness.waitFor(openLog(harness));
+  await harness.waitFor(log.append(Array.from({ length: 60 }, (_, at) => makeBatch({ at }))));
   const into = new ReadBuffer();
   into.borrow(500, 0);
   const used = new Set<ArrayBufferLike>();
   for (let from = offset(0); from < log.logEndOffset;) {
-    const read = await stage.waitFor(log.read({ from, bytesMax: 400, check: 'whole', into }));
+    const read = await harness.waitFor(log.read({ from, bytesMax: 400, check: 'whole', into }));
     if (!read.ok) throw new Error(read.problem.type);
     used.add(read.value.ownedBytes.buffer);
     from = read.value.nextOffset;

@@ -73,27 +73,27 @@ async function moveStarts(history: LogHistory, log: PartitionLog, random: Simula
 
 async function liveOften(seed: number, lives: number): Promise<number> {
   const history = new LogHistory(new StorageHarness(seed));
-  const random = history.stage.random.fork('lives');
+  const random = history.harness.random.fork('lives');
   let cuts = 0;
   for (let life = 0; life < lives; life += 1) {
     try {
       if (random.chance(0.3)) {
-        await history.stage.waitFor(liveOnce(history, random));
-        history.stage.kill();
+        await history.harness.waitFor(liveOnce(history, random));
+        history.harness.kill();
         continue;
       }
-      const outcome = await history.stage.interruptAfter(
+      const outcome = await history.harness.interruptAfter(
         liveOnce(history, random),
         random.integerBelow(life % 3 === 2 ? 25 : 350),
       );
       if (outcome === 'cut') cuts += 1;
-      else history.stage.powerFailure();
+      else history.harness.powerFailure();
       history.cut();
     } catch (cause) {
       throw new Error(`seed ${seed}, life ${life}`, { cause });
     }
   }
-  await history.stage.waitFor(liveOnce(history, random));
+  await history.harness.waitFor(liveOnce(history, random));
   return cuts;
 }
 
@@ -109,16 +109,16 @@ test('a power failure while a start keeps the log end causes no damage', async (
   for (let seed = 0; seed < 4; seed += 1)
     for (let cutAt = 0; ; cutAt += 1) {
       const history = new LogHistory(new StorageHarness(seed));
-      const { stage } = history;
-      const random = stage.random.fork('batches');
-      const log = await stage.waitFor(history.open({ type: 'never' }));
-      await stage.waitFor(log.append(Array.from({ length: 4 }, () => history.drawBatch(random))));
-      stage.kill();
-      const outcome = await stage.interruptAfter(history.open({ type: 'never' }), cutAt);
+      const { harness } = history;
+      const random = harness.random.fork('batches');
+      const log = await harness.waitFor(history.open({ type: 'never' }));
+      await harness.waitFor(log.append(Array.from({ length: 4 }, () => history.drawBatch(random))));
+      harness.kill();
+      const outcome = await harness.interruptAfter(history.open({ type: 'never' }), cutAt);
       if (outcome !== 'cut') break;
       cuts += 1;
       history.cut();
-      await stage.waitFor(history.open({ type: 'never' })).catch((cause: unknown) => {
+      await harness.waitFor(history.open({ type: 'never' })).catch((cause: unknown) => {
         throw new Error(`seed ${seed}, power cut after ${cutAt} operations`, { cause });
       });
     }
@@ -127,25 +127,25 @@ test('a power failure while a start keeps the log end causes no damage', async (
 
 test('S1: a process killed while it opens a log leaves each batch in one segment file only', async () => {
   for (let killAt = 0; ; killAt += 1) {
-    const stage = new StorageHarness(1);
+    const harness = new StorageHarness(1);
     const batches = [0, 1, 2, 3].map((at) => makeBatch({ at }));
-    const log = await stage.waitFor(openLog(stage));
+    const log = await harness.waitFor(openLog(harness));
     // The producer snapshot also writes the durable length of the segment.
-    await stage.waitFor(log.append(batches.slice(0, 2)).then(() => log.saveProducerSnapshot(() => undefined)));
-    await stage.waitFor(log.append(batches.slice(2)));
-    stage.kill();
-    const outcome = await stage.interruptAfter(openLog(stage), killAt, 'kill');
-    const reopened = outcome === 'cut' ? await stage.waitFor(openLog(stage)) : outcome.value;
+    await harness.waitFor(log.append(batches.slice(0, 2)).then(() => log.saveProducerSnapshot(() => undefined)));
+    await harness.waitFor(log.append(batches.slice(2)));
+    harness.kill();
+    const outcome = await harness.interruptAfter(openLog(harness), killAt, 'kill');
+    const reopened = outcome === 'cut' ? await harness.waitFor(openLog(harness)) : outcome.value;
     const expected = Buffer.concat(batches.map(({ ownedBytes }) => ownedBytes)).toString('hex');
-    expect(Buffer.concat(await stage.waitFor(readAll(reopened))).toString('hex')).toBe(expected);
-    expect(await stage.waitFor(segmentFiles(stage)), `killed after ${killAt} operations`).toBe(expected);
+    expect(Buffer.concat(await harness.waitFor(readAll(reopened))).toString('hex')).toBe(expected);
+    expect(await harness.waitFor(segmentFiles(harness)), `killed after ${killAt} operations`).toBe(expected);
     if (outcome !== 'cut') break;
   }
 });
 
 /** Returns the bytes of all segment files, from the oldest to the newest. */
-async function segmentFiles(stage: StorageHarness): Promise<string> {
-  const { disk } = stage.ports;
+async function segmentFiles(harness: StorageHarness): Promise<string> {
+  const { disk } = harness.ports;
   const names = (await disk.list(logFolder)).filter((name) => name.endsWith('.log')).toSorted();
   const files = await Promise.all(names.map((name) => readWholeFile(disk, `${logFolder}/${name}`, 100_000)));
   return Buffer.concat(files.map((bytes) => bytes ?? new Uint8Array())).toString('hex');
@@ -153,42 +153,42 @@ async function segmentFiles(stage: StorageHarness): Promise<string> {
 
 test('the header checksum of a lost batch is not used for the batch at its place', async () => {
   for (let seed = 0; seed < 40; seed += 1) {
-    const stage = new StorageHarness(seed);
-    const first = await stage.waitFor(openLog(stage));
-    await stage.waitFor(first.append([makeBatch({ at: 0 })]).then(() => first.close()));
-    stage.kill();
-    const second = await stage.waitFor(openLog(stage));
-    await stage.interruptAfter(second.append([makeBatch({ at: 5, epoch: 2 })]), seed % 2);
-    stage.powerFailure();
-    const third = await stage.waitFor(openLog(stage));
+    const harness = new StorageHarness(seed);
+    const first = await harness.waitFor(openLog(harness));
+    await harness.waitFor(first.append([makeBatch({ at: 0 })]).then(() => first.close()));
+    harness.kill();
+    const second = await harness.waitFor(openLog(harness));
+    await harness.interruptAfter(second.append([makeBatch({ at: 5, epoch: 2 })]), seed % 2);
+    harness.powerFailure();
+    const third = await harness.waitFor(openLog(harness));
     const batch = makeBatch({ at: 7, epoch: 3 });
-    await stage.waitFor(third.append([batch]));
-    expect((await stage.waitFor(readAll(third))).at(-1), `seed ${seed}`).toEqual(batch.ownedBytes);
+    await harness.waitFor(third.append([batch]));
+    expect((await harness.waitFor(readAll(third))).at(-1), `seed ${seed}`).toEqual(batch.ownedBytes);
   }
 });
 
 test('S1: flushed records survive a power failure directly after the flush', async () => {
   const settings = { ...tinySettings, flush: { type: 'never' } as const };
   for (let seed = 0; seed < 20; seed += 1) {
-    const stage = new StorageHarness(seed);
-    const log = await stage.waitFor(openLog(stage, { settings }));
+    const harness = new StorageHarness(seed);
+    const log = await harness.waitFor(openLog(harness, { settings }));
     const written = log.append(
       [0, 1, 2, 3, 4].map((at) => makeBatch({ at })),
       'written',
     );
-    await stage.waitFor(written.then(() => log.flush()));
-    stage.powerFailure();
-    expect((await stage.waitFor(openLog(stage))).logEndOffset, `seed ${seed}`).toBe(5);
+    await harness.waitFor(written.then(() => log.flush()));
+    harness.powerFailure();
+    expect((await harness.waitFor(openLog(harness))).logEndOffset, `seed ${seed}`).toBe(5);
   }
 });
 
 test('truncated records do not return after a power failure directly after the truncation', async () => {
   for (let seed = 0; seed < 20; seed += 1) {
-    const stage = new StorageHarness(seed);
-    const log = await stage.waitFor(openLog(stage));
-    await stage.waitFor(log.append([0, 1, 2, 3, 4].map((at) => makeBatch({ at }))).then(() => log.flush()));
-    await stage.waitFor(log.truncate(offset(2)));
-    stage.powerFailure();
-    expect((await stage.waitFor(openLog(stage))).logEndOffset, `seed ${seed}`).toBe(2);
+    const harness = new StorageHarness(seed);
+    const log = await harness.waitFor(openLog(harness));
+    await harness.waitFor(log.append([0, 1, 2, 3, 4].map((at) => makeBatch({ at }))).then(() => log.flush()));
+    await harness.waitFor(log.truncate(offset(2)));
+    harness.powerFailure();
+    expect((await harness.waitFor(openLog(harness))).logEndOffset, `seed ${seed}`).toBe(2);
   }
 });

@@ -24,22 +24,22 @@ function replicaWith(held: readonly StoredBatch[], bytesMax = 400): FetchBatches
 const settings = { ...tinySettings, segmentBytesMax: 700 };
 
 async function written(): Promise<StorageHarness> {
-  const stage = new StorageHarness(5);
-  const log = await stage.waitFor(openLog(stage, { settings }));
-  await stage.waitFor(log.append(batches));
-  await stage.waitFor(log.flush());
-  await stage.waitFor(log.close());
-  stage.kill();
-  return stage;
+  const harness = new StorageHarness(5);
+  const log = await harness.waitFor(openLog(harness, { settings }));
+  await harness.waitFor(log.append(batches));
+  await harness.waitFor(log.flush());
+  await harness.waitFor(log.close());
+  harness.kill();
+  return harness;
 }
 
 function overwritten(bytes: Uint8Array, from: number, count: number): Uint8Array {
   return Uint8Array.from(bytes).fill(0xee, from, from + count);
 }
 
-async function findDamage(stage: StorageHarness, log: PartitionLog): Promise<void> {
+async function findDamage(harness: StorageHarness, log: PartitionLog): Promise<void> {
   for (let at: Offset = log.localLogStartOffset; at < log.logEndOffset;) {
-    const read = await stage.waitFor(log.read({ from: at, bytesMax: 1, check: 'whole' }));
+    const read = await harness.waitFor(log.read({ from: at, bytesMax: 1, check: 'whole' }));
     if (read.ok) at = read.value.nextOffset;
     else if (read.problem.type === 'damaged') at = read.problem.range.to;
     else throw new Error(read.problem.type);
@@ -58,8 +58,8 @@ async function repairAll(log: PartitionLog, fetch: FetchBatches): Promise<readon
   return ends;
 }
 
-async function expectWhole(stage: StorageHarness, log: PartitionLog): Promise<void> {
-  const all = await stage.waitFor(readAll(log));
+async function expectWhole(harness: StorageHarness, log: PartitionLog): Promise<void> {
+  const all = await harness.waitFor(readAll(log));
   expect(all.map((bytes) => Buffer.from(bytes))).toEqual(batches.map(({ ownedBytes }) => Buffer.from(ownedBytes)));
 }
 
@@ -72,24 +72,24 @@ const epochStarts = [
 
 describe('a damaged range', () => {
   test('S14: is restored with the batches of another replica, and stays restored after a restart', async () => {
-    const stage = await written();
-    const names = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
+    const harness = await written();
+    const names = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
     expect(names.length).toBeGreaterThan(2);
-    for (const name of names) await changeFile(stage, name, (bytes) => overwritten(bytes, 100, 300));
-    const log = await stage.waitFor(openLog(stage, { settings }));
-    await findDamage(stage, log);
+    for (const name of names) await changeFile(harness, name, (bytes) => overwritten(bytes, 100, 300));
+    const log = await harness.waitFor(openLog(harness, { settings }));
+    await findDamage(harness, log);
     expect(log.damaged.length).toBeGreaterThanOrEqual(names.length);
-    const ends = await stage.waitFor(repairAll(log, replicaWith(batches)));
+    const ends = await harness.waitFor(repairAll(log, replicaWith(batches)));
     expect(new Set(ends.map(({ type }) => type))).toEqual(new Set(['repaired']));
-    await expectWhole(stage, log);
+    await expectWhole(harness, log);
     expect(log.epochs).toEqual(epochStarts);
-    await stage.waitFor(log.append([makeBatch({ at: 60, epoch: 4 }, 'after')]));
-    await stage.waitFor(log.close());
-    stage.kill();
+    await harness.waitFor(log.append([makeBatch({ at: 60, epoch: 4 }, 'after')]));
+    await harness.waitFor(log.close());
+    harness.kill();
 
-    const again = await stage.waitFor(openLog(stage, { settings }));
+    const again = await harness.waitFor(openLog(harness, { settings }));
     expect([again.damaged, again.epochs]).toEqual([[], epochStarts]);
-    expect(await stage.waitFor(readAll(again))).toHaveLength(batches.length + 1);
+    expect(await harness.waitFor(readAll(again))).toHaveLength(batches.length + 1);
   });
 
   test.each([
@@ -98,50 +98,52 @@ describe('a damaged range', () => {
     ['empty', () => new Uint8Array(0)],
   ])('S14: is repaired where the file was %s', async (_, harm) => {
     for (const at of [0, 1, 2]) {
-      const stage = await written();
-      const names = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
-      await changeFile(stage, names[at] ?? '', harm);
-      const log = await stage.waitFor(openLog(stage, { settings }));
-      await findDamage(stage, log);
+      const harness = await written();
+      const names = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
+      await changeFile(harness, names[at] ?? '', harm);
+      const log = await harness.waitFor(openLog(harness, { settings }));
+      await findDamage(harness, log);
       expect(log.damaged.length).toBeGreaterThan(0);
-      await stage.waitFor(repairAll(log, replicaWith(batches)));
+      await harness.waitFor(repairAll(log, replicaWith(batches)));
       expect(log.damaged).toEqual([]);
-      await expectWhole(stage, log);
+      await expectWhole(harness, log);
     }
   });
 
   test('S14: is repaired where only header checksums for a gap or an epoch were lost', async () => {
-    const stage = await written();
-    const names = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) => name.endsWith('.stamps'));
-    for (const name of names) await changeFile(stage, name, (bytes) => new Uint8Array(bytes.length));
-    for (const name of await stage.waitFor(stage.ports.disk.list(logFolder)))
-      if (name.endsWith('.index')) await stage.waitFor(stage.ports.disk.removeFile(`${logFolder}/${name}`));
-    const log = await stage.waitFor(openLog(stage, { settings }));
-    await findDamage(stage, log);
+    const harness = await written();
+    const names = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) =>
+      name.endsWith('.stamps'),
+    );
+    for (const name of names) await changeFile(harness, name, (bytes) => new Uint8Array(bytes.length));
+    for (const name of await harness.waitFor(harness.ports.disk.list(logFolder)))
+      if (name.endsWith('.index')) await harness.waitFor(harness.ports.disk.removeFile(`${logFolder}/${name}`));
+    const log = await harness.waitFor(openLog(harness, { settings }));
+    await findDamage(harness, log);
     expect(log.damaged.length).toBeGreaterThan(0);
-    await stage.waitFor(repairAll(log, replicaWith(batches)));
+    await harness.waitFor(repairAll(log, replicaWith(batches)));
     expect(log.damaged).toEqual([]);
-    await expectWhole(stage, log);
+    await expectWhole(harness, log);
   });
 
   test('S14: every flipped bit of a segment and its header checksums is repaired from another replica', async () => {
     const sample = new SimulatedRandom(7);
     for (let count = 0; count < 60; count += 1) {
-      const stage = await written();
-      const names = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) =>
+      const harness = await written();
+      const names = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) =>
         /\.(log|stamps)$/.test(name),
       );
       const name = sample.pick(names);
-      await changeFile(stage, name, (bytes) => {
+      await changeFile(harness, name, (bytes) => {
         if (bytes.length === 0) return bytes;
         const at = sample.integerBelow(bytes.length);
         return bytes.with(at, (bytes[at] ?? 0) ^ (1 << sample.integerBelow(8)));
       });
-      const log = await stage.waitFor(openLog(stage, { settings }));
-      await findDamage(stage, log);
-      await stage.waitFor(repairAll(log, replicaWith(batches, 1)));
+      const log = await harness.waitFor(openLog(harness, { settings }));
+      await findDamage(harness, log);
+      await harness.waitFor(repairAll(log, replicaWith(batches, 1)));
       expect(log.damaged, name).toEqual([]);
-      await expectWhole(stage, log);
+      await expectWhole(harness, log);
     }
   });
 
@@ -152,54 +154,56 @@ describe('a damaged range', () => {
       ['length', batches.map(({ baseOffset, leaderEpoch }) => longer(baseOffset, leaderEpoch)), 'does-not-fit'],
     ];
     for (const [what, held, problem] of others) {
-      const stage = await written();
-      const [name = ''] = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((each) =>
+      const harness = await written();
+      const [name = ''] = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((each) =>
         each.endsWith('.log'),
       );
-      await changeFile(stage, name, (bytes) => overwritten(bytes, 100, 300));
-      const log = await stage.waitFor(openLog(stage, { settings }));
-      await findDamage(stage, log);
+      await changeFile(harness, name, (bytes) => overwritten(bytes, 100, 300));
+      const log = await harness.waitFor(openLog(harness, { settings }));
+      await findDamage(harness, log);
       const damaged = log.damaged;
       expect(damaged.length, what).toBeGreaterThan(0);
-      const [end] = await stage.waitFor(repairAll(log, replicaWith(held)));
+      const [end] = await harness.waitFor(repairAll(log, replicaWith(held)));
       expect(end, what).toMatchObject({ type: 'refused', problem: { type: problem } });
       expect(log.damaged, what).toEqual(damaged);
     }
   });
 
   test('stays unchanged when no replica has its batches, or when the log was truncated meanwhile', async () => {
-    const stage = await written();
-    const [name = ''] = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((each) => each.endsWith('.log'));
-    await changeFile(stage, name, (bytes) => overwritten(bytes, 100, 300));
-    const log = await stage.waitFor(openLog(stage, { settings }));
-    await findDamage(stage, log);
-    expect(await stage.waitFor(repairAll(log, () => Promise.resolve(undefined)))).toEqual([{ type: 'no-answer' }]);
-    expect(await stage.waitFor(repairAll(log, replicaWith([])))).toMatchObject([{ type: 'no-bytes' }]);
+    const harness = await written();
+    const [name = ''] = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((each) =>
+      each.endsWith('.log'),
+    );
+    await changeFile(harness, name, (bytes) => overwritten(bytes, 100, 300));
+    const log = await harness.waitFor(openLog(harness, { settings }));
+    await findDamage(harness, log);
+    expect(await harness.waitFor(repairAll(log, () => Promise.resolve(undefined)))).toEqual([{ type: 'no-answer' }]);
+    expect(await harness.waitFor(repairAll(log, replicaWith([])))).toMatchObject([{ type: 'no-bytes' }]);
     const [range] = log.damaged;
     if (range === undefined) throw new Error('a part is damaged');
     const cutting: FetchBatches = async (from) => {
       await log.truncate(offset(0));
       return replicaWith(batches)(from);
     };
-    expect(await stage.waitFor(log.repair(range, cutting))).toEqual({ type: 'changed' });
+    expect(await harness.waitFor(log.repair(range, cutting))).toEqual({ type: 'changed' });
     expect([log.logEndOffset, log.damaged]).toEqual([0, []]);
   });
 
   test('S14: is complete or still damaged after a power failure at any moment of the repair', async () => {
     let cuts = 0;
     for (let operation = 0; operation < 400; operation += 1) {
-      const stage = await written();
-      const names = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((each) => each.endsWith('.log'));
-      await changeFile(stage, names[1] ?? '', (bytes) => overwritten(bytes, 100, 300));
-      const opened = await stage.waitFor(openLog(stage, { settings }));
-      await findDamage(stage, opened);
-      const isCut = (await stage.interruptAfter(repairAll(opened, replicaWith(batches)), operation)) === 'cut';
+      const harness = await written();
+      const names = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((each) => each.endsWith('.log'));
+      await changeFile(harness, names[1] ?? '', (bytes) => overwritten(bytes, 100, 300));
+      const opened = await harness.waitFor(openLog(harness, { settings }));
+      await findDamage(harness, opened);
+      const isCut = (await harness.interruptAfter(repairAll(opened, replicaWith(batches)), operation)) === 'cut';
       if (isCut) cuts += 1;
-      const log = await stage.waitFor(openLog(stage, { settings }));
-      await findDamage(stage, log);
-      await stage.waitFor(repairAll(log, replicaWith(batches)));
+      const log = await harness.waitFor(openLog(harness, { settings }));
+      await findDamage(harness, log);
+      await harness.waitFor(repairAll(log, replicaWith(batches)));
       expect(log.damaged).toEqual([]);
-      await expectWhole(stage, log);
+      await expectWhole(harness, log);
       if (!isCut) break;
     }
     expect(cuts).toBeGreaterThan(5);
@@ -215,43 +219,47 @@ function longer(at: Offset, epoch: number): StoredBatch {
 }
 
 test('S14: at the log end is not repaired with records of another leader, even if they fit', async () => {
-  const stage = new StorageHarness(5);
-  const log = await stage.waitFor(openLog(stage));
+  const harness = new StorageHarness(5);
+  const log = await harness.waitFor(openLog(harness));
   const ours = batches.slice(0, 3);
-  await stage.waitFor(log.append(ours));
-  await stage.waitFor(log.flush());
-  const [name = ''] = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((each) => each.endsWith('.log'));
+  await harness.waitFor(log.append(ours));
+  await harness.waitFor(log.flush());
+  const [name = ''] = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((each) =>
+    each.endsWith('.log'),
+  );
   const last = ours.at(-1)?.ownedBytes.length ?? 0;
-  await changeFile(stage, name, (bytes) => overwritten(bytes, bytes.length - last + 70, 1));
-  await findDamage(stage, log);
+  await changeFile(harness, name, (bytes) => overwritten(bytes, bytes.length - last + 70, 1));
+  await findDamage(harness, log);
   expect(log.damaged.map(({ to }) => to)).toEqual([log.logEndOffset]);
   const theirs = ours.map((batch, at) =>
     at < 2 ? batch : { ...batch, ownedBytes: withByte(batch.ownedBytes, 15, 9) },
   );
-  const [end] = await stage.waitFor(repairAll(log, replicaWith(theirs)));
+  const [end] = await harness.waitFor(repairAll(log, replicaWith(theirs)));
   expect(end).toMatchObject({ type: 'refused', problem: { type: 'other-epoch', leaderEpoch: 9 } });
-  const [again] = await stage.waitFor(repairAll(log, replicaWith(ours)));
+  const [again] = await harness.waitFor(repairAll(log, replicaWith(ours)));
   expect(again).toEqual({ type: 'repaired' });
 });
 
 test('S14: with the start of an epoch is repaired only when the other replica confirms that epoch', async () => {
   const held = Array.from({ length: 5 }, (_, at) => makeBatch({ at, epoch: at < 3 ? 1 : 2 }));
-  const stage = new StorageHarness(5);
-  const first = await stage.waitFor(openLog(stage));
-  await stage.waitFor(first.append(held));
-  await stage.waitFor(first.flush());
+  const harness = new StorageHarness(5);
+  const first = await harness.waitFor(openLog(harness));
+  await harness.waitFor(first.append(held));
+  await harness.waitFor(first.flush());
   // After this wait, the durable length of the segment is on the disk.
-  await stage.waitFor(new Promise<void>((resolve) => void stage.clock.callAfterMs(1000, resolve)));
-  stage.kill();
-  const [name = ''] = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((each) => each.endsWith('.log'));
+  await harness.waitFor(new Promise<void>((resolve) => void harness.clock.callAfterMs(1000, resolve)));
+  harness.kill();
+  const [name = ''] = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((each) =>
+    each.endsWith('.log'),
+  );
   const before = Buffer.concat(held.slice(0, 3).map(({ ownedBytes }) => ownedBytes)).length;
-  await changeFile(stage, name, (bytes) => overwritten(bytes, before + 70, 1));
-  const log = await stage.waitFor(openLog(stage));
+  await changeFile(harness, name, (bytes) => overwritten(bytes, before + 70, 1));
+  const log = await harness.waitFor(openLog(harness));
   expect(log.damaged).toMatchObject([{ from: 3, to: 4 }]);
   const whole = replicaWith(held);
   const silent: FetchBatches = (from) => (from === 4 ? Promise.resolve(undefined) : whole(from));
-  expect(await stage.waitFor(repairAll(log, silent))).toEqual([{ type: 'no-answer' }]);
-  expect(await stage.waitFor(repairAll(log, whole))).toEqual([{ type: 'repaired' }]);
+  expect(await harness.waitFor(repairAll(log, silent))).toEqual([{ type: 'no-answer' }]);
+  expect(await harness.waitFor(repairAll(log, whole))).toEqual([{ type: 'repaired' }]);
   expect(log.epochs).toEqual([
     { epoch: 1, start: 0 },
     { epoch: 2, start: 3 },
@@ -260,41 +268,41 @@ test('S14: with the start of an epoch is repaired only when the other replica co
 
 describe('a damaged range at the end of a newly opened log', () => {
   /** The whole last segment is lost, including the start of its epochs. */
-  async function withLostEnd(): Promise<{ readonly stage: StorageHarness; readonly log: PartitionLog }> {
-    const stage = new StorageHarness(5);
-    const first = await stage.waitFor(openLog(stage));
-    await stage.waitFor(first.append(batches.slice(0, 9)));
-    await stage.waitFor(first.flush());
-    await stage.waitFor(first.close());
-    stage.kill();
-    const names = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
-    await changeFile(stage, names.at(-1) ?? '', (bytes) => new Uint8Array(bytes.length));
-    const log = await stage.waitFor(openLog(stage));
-    await findDamage(stage, log);
+  async function withLostEnd(): Promise<{ readonly harness: StorageHarness; readonly log: PartitionLog }> {
+    const harness = new StorageHarness(5);
+    const first = await harness.waitFor(openLog(harness));
+    await harness.waitFor(first.append(batches.slice(0, 9)));
+    await harness.waitFor(first.flush());
+    await harness.waitFor(first.close());
+    harness.kill();
+    const names = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
+    await changeFile(harness, names.at(-1) ?? '', (bytes) => new Uint8Array(bytes.length));
+    const log = await harness.waitFor(openLog(harness));
+    await findDamage(harness, log);
     expect(log.damaged.at(-1)?.to).toBe(log.logEndOffset);
-    return { stage, log };
+    return { harness, log };
   }
 
   test('S14: gets back the epochs that were lost with it', async () => {
-    const { stage, log } = await withLostEnd();
-    const ends = await stage.waitFor(repairAll(log, replicaWith(batches)));
+    const { harness, log } = await withLostEnd();
+    const ends = await harness.waitFor(repairAll(log, replicaWith(batches)));
     expect(ends.map(({ type }) => type)).toEqual(['repaired']);
     expect(log.epochs).toEqual(epochStarts.slice(0, 2));
-    expect(await stage.waitFor(readAll(log))).toHaveLength(9);
+    expect(await harness.waitFor(readAll(log))).toHaveLength(9);
   });
 });
 
 test('a log accepts appends while its last segment is repaired', async () => {
-  const stage = new StorageHarness(5);
-  const log = await stage.waitFor(openLog(stage, { settings: logSettingsDefault }));
+  const harness = new StorageHarness(5);
+  const log = await harness.waitFor(openLog(harness, { settings: logSettingsDefault }));
   const chain = Array.from({ length: 20 }, (_, at) => makeBatch({ at }));
-  await stage.waitFor(log.append(chain).then(() => log.flush()));
-  await changeFile(stage, `${'0'.repeat(20)}.log`, (bytes) => overwritten(bytes, 300, 600));
-  await findDamage(stage, log);
+  await harness.waitFor(log.append(chain).then(() => log.flush()));
+  await changeFile(harness, `${'0'.repeat(20)}.log`, (bytes) => overwritten(bytes, 300, 600));
+  await findDamage(harness, log);
   const [range] = log.damaged;
   if (range === undefined) throw new Error('the overwritten range is damaged');
   const held = replicaWith(chain, 100);
-  const end = await stage.waitFor(
+  const end = await harness.waitFor(
     log.repair(range, async (from) => {
       await log.append([makeBatch({ at: log.logEndOffset })], 'durable');
       return held(from);

@@ -23,24 +23,24 @@ const batches = Array.from({ length: 30 }, (_, at) => {
 const map = latestValues(batches.flatMap(({ ownedBytes }) => recordsOf(ownedBytes)));
 
 interface Replica {
-  readonly stage: StorageHarness;
+  readonly harness: StorageHarness;
   readonly log: PartitionLog;
 }
 
 /** Compacts all except the last batches twice, so that the tombstones are also deleted. */
 async function replica(seed: number, compactedUpTo: number): Promise<Replica> {
-  const stage = new StorageHarness(seed);
-  const log = await stage.waitFor(openLog(stage, { settings }));
-  for (const batch of batches) await stage.waitFor(log.append([batch]));
-  await stage.waitFor(log.flush());
+  const harness = new StorageHarness(seed);
+  const log = await harness.waitFor(openLog(harness, { settings }));
+  for (const batch of batches) await harness.waitFor(log.append([batch]));
+  await harness.waitFor(log.flush());
   for (const nowMs of [someTimeMs, someTimeMs + 5000])
-    await stage.waitFor(compactOnce(log, { nowMs, below: offset(compactedUpTo) }));
-  return { stage, log };
+    await harness.waitFor(compactOnce(log, { nowMs, below: offset(compactedUpTo) }));
+  return { harness, log };
 }
 
 /** Answers like an undamaged replica. */
-async function answersOf({ stage, log }: Replica): Promise<FetchBatches> {
-  const held = await stage.waitFor(readAll(log, 100_000));
+async function answersOf({ harness, log }: Replica): Promise<FetchBatches> {
+  const held = await harness.waitFor(readAll(log, 100_000));
   return (from) => {
     const found = held.filter((bytes) => new BatchHeader(bytes).nextOffset > from).slice(0, 3);
     const [first, ...rest] = found;
@@ -50,14 +50,14 @@ async function answersOf({ stage, log }: Replica): Promise<FetchBatches> {
   };
 }
 
-async function damageSegment({ stage, log }: Replica, at: number): Promise<PartitionLog> {
-  await stage.waitFor(log.close());
-  stage.kill();
-  const names = (await stage.waitFor(stage.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
-  await changeFile(stage, names[at] ?? '', (bytes) => Uint8Array.from(bytes).fill(0xee, 30, 70));
-  const again = await stage.waitFor(openLog(stage, { settings }));
+async function damageSegment({ harness, log }: Replica, at: number): Promise<PartitionLog> {
+  await harness.waitFor(log.close());
+  harness.kill();
+  const names = (await harness.waitFor(harness.ports.disk.list(logFolder))).filter((name) => name.endsWith('.log'));
+  await changeFile(harness, names[at] ?? '', (bytes) => Uint8Array.from(bytes).fill(0xee, 30, 70));
+  const again = await harness.waitFor(openLog(harness, { settings }));
   for (let from = again.localLogStartOffset; from < again.logEndOffset;) {
-    const read = await stage.waitFor(again.read({ from, bytesMax: 1, check: 'whole' }));
+    const read = await harness.waitFor(again.read({ from, bytesMax: 1, check: 'whole' }));
     if (read.ok) from = read.value.nextOffset;
     else from = read.problem.type === 'damaged' ? read.problem.range.to : again.logEndOffset;
   }
@@ -74,20 +74,20 @@ test.each([
   const fetch = await answersOf(await replica(1, theirs));
   for (let at = 0; ; at += 1) {
     const damaged = await replica(2, ours);
-    const { stage } = damaged;
+    const { harness } = damaged;
     const { epochs } = damaged.log;
     if (at >= damaged.log.segments.length) break;
     const log = await damageSegment(damaged, at);
     const [range] = log.damaged;
     if (range === undefined) throw new Error('it is damaged');
-    expect(await stage.waitFor(log.repair(range, fetch)), `segment ${at}`).toEqual({ type: 'repaired' });
+    expect(await harness.waitFor(log.repair(range, fetch)), `segment ${at}`).toEqual({ type: 'repaired' });
     expect([log.damaged, log.epochs]).toEqual([[], epochs]);
-    expect(latestValues(await stage.waitFor(remainingRecords(log)))).toEqual(map);
-    await stage.waitFor(log.close());
-    stage.kill();
-    const again = await stage.waitFor(openLog(stage, { settings }));
+    expect(latestValues(await harness.waitFor(remainingRecords(log)))).toEqual(map);
+    await harness.waitFor(log.close());
+    harness.kill();
+    const again = await harness.waitFor(openLog(harness, { settings }));
     expect([again.damaged, again.epochs]).toEqual([[], epochs]);
-    expect(latestValues(await stage.waitFor(remainingRecords(again)))).toEqual(map);
+    expect(latestValues(await harness.waitFor(remainingRecords(again)))).toEqual(map);
   }
 });
 
@@ -95,11 +95,11 @@ test('a restart replays the batches that a repair has copied from another replic
   const fetch = await answersOf(await replica(1, 0));
   const damaged = await replica(2, 60);
   const log = await damageSegment(damaged, 0);
-  await damaged.stage.waitFor(log.saveProducerSnapshot(() => new Uint8Array(1)));
+  await damaged.harness.waitFor(log.saveProducerSnapshot(() => new Uint8Array(1)));
   const [range] = log.damaged;
   if (range === undefined) throw new Error('it is damaged');
-  expect(await damaged.stage.waitFor(log.repair(range, fetch))).toEqual({ type: 'repaired' });
-  expect(await damaged.stage.waitFor(log.findProducerSnapshot())).toBeUndefined();
+  expect(await damaged.harness.waitFor(log.repair(range, fetch))).toEqual({ type: 'repaired' });
+  expect(await damaged.harness.waitFor(log.findProducerSnapshot())).toBeUndefined();
 });
 
 test('S14: a diverged replica repairs nothing, and the repair reports the first offset with another record', async () => {
@@ -115,6 +115,6 @@ test('S14: a diverged replica repairs nothing, and the repair reports the first 
     return Promise.resolve(Buffer.concat(found.map(({ ownedBytes }) => ownedBytes)));
   };
   const refused = { type: 'refused', problem: { type: 'diverged', at: 34 } };
-  expect(await damaged.stage.waitFor(log.repair(range, fetch))).toEqual(refused);
+  expect(await damaged.harness.waitFor(log.repair(range, fetch))).toEqual(refused);
   expect(log.damaged).toEqual([range]);
 });

@@ -5,13 +5,13 @@ import { CountingDisk } from '../counting-disk.ts';
 import { ourCluster, ourNode, testFolder, StorageHarness } from '../harness.ts';
 
 /** Counts the syncs of each slot of the redo log while the store opens. */
-async function slotSyncs(stage: StorageHarness): Promise<readonly (number | undefined)[]> {
-  const disk = new CountingDisk(stage.ports.disk);
-  const identity = { folder: testFolder, random: stage.random, nodeId: ourNode, clusterId: ourCluster };
-  const directory = await stage.waitFor(StorageDirectory.open({ disk, ...identity }));
+async function slotSyncs(harness: StorageHarness): Promise<readonly (number | undefined)[]> {
+  const disk = new CountingDisk(harness.ports.disk);
+  const identity = { folder: testFolder, random: harness.random, nodeId: ourNode, clusterId: ourCluster };
+  const directory = await harness.waitFor(StorageDirectory.open({ disk, ...identity }));
   if (!directory.ok) throw new Error(directory.problem.type);
-  const { stores } = stage.ports;
-  const opened = await stage.waitFor(
+  const { stores } = harness.ports;
+  const opened = await harness.waitFor(
     RaftStore.open({ disk, stores, directory: directory.value, recentBytesMax: 1024 }),
   );
   expect(opened.ok).toBe(true);
@@ -19,8 +19,8 @@ async function slotSyncs(stage: StorageHarness): Promise<readonly (number | unde
 }
 
 test('a first start writes each redo log slot once; a later start writes only one slot', async () => {
-  const stage = new StorageHarness(1);
-  expect(await slotSyncs(stage)).toEqual([1, 1]);
-  stage.kill();
-  expect(await slotSyncs(stage)).toEqual([undefined, 1]);
+  const harness = new StorageHarness(1);
+  expect(await slotSyncs(harness)).toEqual([1, 1]);
+  harness.kill();
+  expect(await slotSyncs(harness)).toEqual([undefined, 1]);
 });

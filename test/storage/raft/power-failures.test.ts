@@ -16,7 +16,7 @@ import {
 } from './store-model.ts';
 
 interface History {
-  readonly stage: StorageHarness;
+  readonly harness: StorageHarness;
   /** The state after the last acknowledged operation. */
   acknowledged: StoreView;
   /** The state after the interrupted operation. */
@@ -27,13 +27,13 @@ const operationsPerLife = 14;
 
 /** Opens the store, compares it with the model, and runs operations until the end or a power failure. */
 async function liveOnce(history: History, seed: number): Promise<void> {
-  const { stage } = history;
-  const opened: OpenedStore = await stage.openStore();
+  const { harness } = history;
+  const opened: OpenedStore = await harness.openStore();
   const found = await viewOf(opened.store);
   expect([history.acknowledged, history.inFlight].map(fingerprintOf)).toContain(fingerprintOf(found));
   history.acknowledged = found;
   history.inFlight = found;
-  const random = stage.random.fork(`operations ${seed}`);
+  const random = harness.random.fork(`operations ${seed}`);
   for (let count = 0; count < operationsPerLife; count += 1) {
     const operation = drawOperation(history.acknowledged, random);
     history.inFlight = applyToView(history.acknowledged, operation);
@@ -45,20 +45,20 @@ async function liveOnce(history: History, seed: number): Promise<void> {
 }
 
 function newHistory(seed: number): History {
-  return { stage: new StorageHarness(seed), acknowledged: emptyView, inFlight: emptyView };
+  return { harness: new StorageHarness(seed), acknowledged: emptyView, inFlight: emptyView };
 }
 
 test('after a power failure at any point the store has all acknowledged writes, and perhaps the one in flight', async () => {
   let cuts = 0;
   for (let seed = 0; seed < 2; seed += 1) {
     const uncut = newHistory(seed);
-    await uncut.stage.waitFor(liveOnce(uncut, seed));
-    for (let cutAt = 0; cutAt < uncut.stage.completions; cutAt += 1) {
+    await uncut.harness.waitFor(liveOnce(uncut, seed));
+    for (let cutAt = 0; cutAt < uncut.harness.completions; cutAt += 1) {
       const history = newHistory(seed);
-      const outcome = await history.stage.interruptAfter(liveOnce(history, seed), cutAt);
+      const outcome = await history.harness.interruptAfter(liveOnce(history, seed), cutAt);
       expect(outcome, `seed ${seed}`).toBe('cut');
       cuts += 1;
-      await history.stage.waitFor(liveOnce(history, seed + 1)).catch((cause: unknown) => {
+      await history.harness.waitFor(liveOnce(history, seed + 1)).catch((cause: unknown) => {
         throw new Error(`seed ${seed}, power cut after ${cutAt} operations`, { cause });
       });
     }
@@ -69,16 +69,16 @@ test('after a power failure at any point the store has all acknowledged writes, 
 test('repeated power failures, also during recovery, lose no acknowledged write', async () => {
   for (let seed = 100; seed < 120; seed += 1) {
     const history = newHistory(seed);
-    const random = history.stage.random.fork('cuts');
+    const random = history.harness.random.fork('cuts');
     for (let life = 0; life < 8; life += 1) {
       const running = liveOnce(history, life);
-      await history.stage
+      await history.harness
         .interruptAfter(running, random.integerBelow(life % 2 === 0 ? 120 : 25))
         .catch((cause: unknown) => {
           throw new Error(`seed ${seed}, life ${life}`, { cause });
         });
     }
-    await history.stage.waitFor(liveOnce(history, 99));
+    await history.harness.waitFor(liveOnce(history, 99));
   }
 });
 
@@ -89,12 +89,12 @@ const largeBatch =
 test.each([1, 2, 3])(`${largeBatch}: seed %i`, async (seed) => {
   const lengths = new Set<number>();
   for (let cutAt = 40; ; cutAt += 1) {
-    const stage = new StorageHarness(seed);
-    const persisting = stage.openStore().then(({ store }) => persistLarge(store));
-    const outcome = await stage.interruptAfter(persisting, cutAt);
-    if (outcome !== 'cut') stage.powerFailure();
-    const { store } = await stage.waitFor(stage.openStore());
-    const { entries } = await stage.waitFor(viewOf(store));
+    const harness = new StorageHarness(seed);
+    const persisting = harness.openStore().then(({ store }) => persistLarge(store));
+    const outcome = await harness.interruptAfter(persisting, cutAt);
+    if (outcome !== 'cut') harness.powerFailure();
+    const { store } = await harness.waitFor(harness.openStore());
+    const { entries } = await harness.waitFor(viewOf(store));
     lengths.add(entries.length);
     if (outcome === 'cut') continue;
     expect(entries.length).toBe(3);
