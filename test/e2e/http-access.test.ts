@@ -118,7 +118,7 @@ test.each(methods.map((method) => [method.path.replace('odradek.v1.', ''), metho
     expect(await resultOf('node', method)).toBe('permission-denied');
     expect(await resultOf('admin', method)).toBe('ok');
     const ofGroup = withSeveralAcls[name];
-    const needed = ofGroup === undefined ? [neededAcls[name] ?? []].flat() : [ofGroup, 'describe topic'];
+    const needed = ofGroup === undefined ? [neededAcls[name] ?? []].flat() : [ofGroup, 'read topic'];
     expect(await resultOf('user', method)).toBe(needed.length === 0 ? 'ok' : 'permission-denied');
     for (const acl of needed) await changeAcl(acl, 'added');
     expect(await resultOf('user', method)).toBe('ok');
