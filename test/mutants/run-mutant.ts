@@ -1,6 +1,8 @@
 /**
  * Runs the tests of one planted bug, and then seeds of its scenario, until a run fails because of the bug.
  */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Mutant } from './mutant.ts';
 import { copyProjectWith, removeCopy, runIn, type RunOutcome } from './project-copy.ts';
 
@@ -27,11 +29,24 @@ export async function runMutant(mutant: Mutant, limits: MutantLimits): Promise<V
   }
 }
 
+/** Runs the test files whose text matches `breaks` first, because one of them usually detects the bug. */
+async function detectByTests(folder: string, mutant: Mutant, limits: MutantLimits): Promise<Verdict> {
+  const all = readdirSync(join(folder, 'test'), { recursive: true, encoding: 'utf8' })
+    .map((path) => `test/${path}`)
+    .filter((path) => path.endsWith('.test.ts') && mutant.tests.some((named) => path.includes(named)));
+  const likely = all.filter((path) => mutant.breaks.test(readFileSync(join(folder, path), 'utf8')));
+  if (likely.length > 0 && likely.length < all.length) {
+    const verdict = await detectByFiles(folder, { ...mutant, tests: likely }, limits);
+    if (verdict.type === 'killed') return verdict;
+  }
+  return detectByFiles(folder, mutant, limits);
+}
+
 /**
  * Runs the tests until the first failure. If the first failure does not match `breaks`, the function runs all tests,
  * because another failure may match.
  */
-async function detectByTests(folder: string, mutant: Mutant, limits: MutantLimits): Promise<Verdict> {
+async function detectByFiles(folder: string, mutant: Mutant, limits: MutantLimits): Promise<Verdict> {
   const first = await runTests(folder, mutant, limits, ['--bail=1']);
   const verdict = judge(mutant, first, testKiller);
   if (verdict.type !== 'wrong-reason' || first.timedOut) return verdict;
