@@ -504,10 +504,13 @@ browserTest('a search shows the records that match, and the copied command finds
 browserTest('a user stops a search', async () => {
   const { page } = tab;
   await page.route('**/*.RecordService/Search', () => undefined);
-  const stopped = page.waitForEvent('requestfailed');
+  const started = page.waitForRequest('**/*.RecordService/Search');
   await tab.goTo('topics/logs/messages?filter=line');
+  const search = await started;
+  // The page also cancels the requests of the previous view.
+  const stopped = page.waitForEvent('requestfailed', (request) => request === search);
   await page.getByRole('button', { name: 'Stop the search' }).click();
-  expect((await stopped).url()).toContain('RecordService/Search');
+  await stopped;
   await page.unroute('**/*.RecordService/Search');
   await page.getByRole('button', { name: 'Reload' }).click();
   await tab.see('300 matches');
@@ -580,7 +583,8 @@ browserTest('a user works with the keyboard alone', async () => {
   await page.keyboard.press('Enter');
   await page.getByRole('dialog', { name: 'Drain broker 1' }).waitFor();
   await page.keyboard.press('Escape');
-  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  // `getByRole` ignores a closed dialog, but the page ignores Ctrl+K until it has removed the element.
+  await page.locator('dialog').waitFor({ state: 'detached' });
   expect(await page.locator(':focus').getAttribute('aria-label')).toBe('Drain broker 1');
   await page.keyboard.press('Control+k');
   await page.getByRole('dialog').getByRole('textbox').waitFor();
@@ -593,7 +597,7 @@ browserTest('a user works with the keyboard alone', async () => {
   await page.keyboard.press('Enter');
   await page.getByRole('heading', { name: 'clicks' }).waitFor();
   // A screen reader reads the element with the focus, so the title of the new page must have the focus.
-  expect(await page.locator(':focus').innerText()).toBe('Topic clicks');
+  await eventually(() => page.locator(':focus').innerText()).toBe('Topic clicks');
 });
 
 browserTest(
