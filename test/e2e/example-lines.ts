@@ -119,7 +119,9 @@ export async function runExample(
   const end = { isEnough: false };
   child.stdout.on('data', (chunk: Buffer) => {
     output.stdout += chunk.toString();
-    end.isEnough ||= untilPrinted?.test(output.stdout) === true;
+    // A second signal would throw ESRCH if the process group has already ended.
+    if (end.isEnough) return;
+    end.isEnough = untilPrinted?.test(output.stdout) === true;
     if (end.isEnough && child.pid !== undefined) process.kill(-child.pid, 'SIGTERM');
   });
   child.stderr.on('data', (chunk: Buffer) => (output.stderr += chunk.toString()));

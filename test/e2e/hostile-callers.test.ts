@@ -137,7 +137,9 @@ test('callers that never read use only their windows, and release all memory whe
   const shape = { connections: 10, streams: 8 };
   const connections = await servingDuring(() => callWithoutReading({ endpoint, method: 'test.Flood/Flood' }, shape));
   await wait(300);
-  const { residentBytes, openStreams } = await whatItHolds();
+  const { residentBytes, openStreams } = await reportOnce(
+    (held) => held.openStreams === shape.connections * shape.streams,
+  );
   expect(openStreams).toBe(shape.connections * shape.streams);
   // The window of a stream needs memory twice: for the message of the handler and for the frame with its copy.
   expect(residentBytes - residentBytesBefore).toBeLessThan(keptBytesMax + openStreams * 2 * megabyte);

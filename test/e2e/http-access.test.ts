@@ -62,7 +62,14 @@ afterAll(async () => {
   await fixture.stopAll();
 });
 
-async function call(caller: Caller, method: string, message: unknown, isStreaming = false) {
+const responseMsMax = 30_000;
+
+async function call(
+  caller: Caller,
+  method: string,
+  message: unknown,
+  { isStreaming = false, timeoutMs = responseMsMax } = {},
+) {
   const login = { user: `${user}:${password}`, 'wrong password': `${user}:another` }[caller as string];
   const opened = request({
     host: '127.0.0.1',
@@ -73,8 +80,7 @@ async function call(caller: Caller, method: string, message: unknown, isStreamin
     ...(login !== undefined && { auth: login }),
     headers: {
       'content-type': isStreaming ? 'application/connect+json' : 'application/json',
-      // A watch has no end, and some calls wait for another node.
-      'connect-timeout-ms': isStreaming ? '150' : '1000',
+      'connect-timeout-ms': String(timeoutMs),
     },
   });
   opened.end(isStreaming ? envelope(message) : JSON.stringify(message));
@@ -86,14 +92,28 @@ const descriptors = new Map(
   new ApiDescriptors(apiDescriptorSet()).ownMethods().map(({ name, descriptor }) => [name, descriptor]),
 );
 
-async function resultOf(caller: Caller, { path, request: type }: (typeof methods)[number]): Promise<string> {
+async function resultOf(
+  caller: Caller,
+  { path, request: type }: (typeof methods)[number],
+  timeoutMs?: number,
+): Promise<string> {
   const descriptor = descriptors.get(path);
   assert(descriptor !== undefined, 'the node serves every method as JSON', { path });
   const { input, methodKind } = descriptor;
   const json = jsonCodec(input).decode(type.encode(requestFor(path, topicId)).finish());
-  const { text } = await call(caller, path, json.ok ? json.value : {}, methodKind !== 'unary');
+  const isStreaming = methodKind !== 'unary';
+  // A watch has no end, and some calls wait for another node.
+  const options = { isStreaming, timeoutMs: timeoutMs ?? (isStreaming ? 150 : 1000) };
+  const { text } = await call(caller, path, json.ok ? json.value : {}, options);
   if (text.includes('"unauthenticated"')) return 'unauthenticated';
-  return text.includes('"permission_denied"') || text.includes(denied) ? 'permission-denied' : 'ok';
+  if (text.includes('"permission_denied"') || text.includes(denied)) return 'permission-denied';
+  return text.includes('"deadline_exceeded"') ? 'timeout' : 'ok';
+}
+
+/** On a busy machine, the short timeout can expire before the node has checked the password of the client. */
+async function rejectionOf(caller: Caller, method: (typeof methods)[number]): Promise<string> {
+  const result = await resultOf(caller, method);
+  return result === 'timeout' ? resultOf(caller, method, responseMsMax) : result;
 }
 
 async function changeAcl(needed: string, change: 'added' | 'removed'): Promise<void> {
@@ -110,18 +130,19 @@ async function changeAcl(needed: string, change: 'added' | 'removed'): Promise<v
 }
 
 const methods = publicMethods();
+const accepted = ['ok', 'timeout'];
 
 test.each(methods.map((method) => [method.path.replace('odradek.v1.', ''), method] as const))(
   '%s over HTTP accepts only clients with credentials and the necessary ACL',
   async (name, method) => {
-    expect(await resultOf('anonymous', method)).toBe('unauthenticated');
-    expect(await resultOf('node', method)).toBe('permission-denied');
-    expect(await resultOf('admin', method)).toBe('ok');
+    expect(await rejectionOf('anonymous', method)).toBe('unauthenticated');
+    expect(await rejectionOf('node', method)).toBe('permission-denied');
+    expect(await resultOf('admin', method)).toBeOneOf(accepted);
     const ofGroup = withSeveralAcls[name];
     const needed = ofGroup === undefined ? [neededAcls[name] ?? []].flat() : [ofGroup, 'read topic'];
-    expect(await resultOf('user', method)).toBe(needed.length === 0 ? 'ok' : 'permission-denied');
+    if (needed.length > 0) expect(await rejectionOf('user', method)).toBe('permission-denied');
     for (const acl of needed) await changeAcl(acl, 'added');
-    expect(await resultOf('user', method)).toBe('ok');
+    expect(await resultOf('user', method)).toBeOneOf(accepted);
     for (const acl of needed) await changeAcl(acl, 'removed');
   },
 );

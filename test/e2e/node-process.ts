@@ -135,7 +135,8 @@ export class ServingProcess {
 export class ServingNode extends ServingProcess {
   /** Returns all events that the node has logged. */
   get events(): Record<string, unknown>[] {
-    const lines = this.stdout.split('\n');
+    // The text after the last line feed can be an incomplete line.
+    const lines = this.stdout.split('\n').slice(0, -1);
     return lines.filter((line) => line !== '').map((line) => JSON.parse(line) as Record<string, unknown>);
   }
 
