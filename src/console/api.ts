@@ -37,12 +37,29 @@ async function callWith<Response>(
   const tooLate = AbortSignal.timeout(responseMsMax);
   const response = await post(method, {
     type: 'application/json',
-    headers,
+    headers: { ...revisionHeader(), ...headers },
     body: JSON.stringify(request),
     signal: signal === undefined ? tooLate : AbortSignal.any([signal, tooLate]),
   });
   if (!response.ok) throw await errorOf(response);
-  return (await response.json()) as Response;
+  const message = (await response.json()) as Response & { readonly metadataRevision?: string };
+  const revision = Number(message.metadataRevision ?? 0);
+  if (revision > newest.revision) newest = { revision, seenMs: performance.now() };
+  return message;
+}
+
+/** The highest metadata revision in a response, and the time of that response. */
+let newest = { revision: 0, seenMs: Number.NEGATIVE_INFINITY };
+const revisionWaitMs = 5_000;
+
+/**
+ * The node may apply a change shortly after it has reported the change as committed. With this header, the node answers
+ * only after it has applied the change. The page sends the header only for some seconds, because a new cluster at the
+ * same address starts with lower revisions.
+ */
+function revisionHeader(): object {
+  const isRecent = performance.now() - newest.seenMs < revisionWaitMs;
+  return isRecent ? { 'odradek-metadata-revision': String(newest.revision) } : {};
 }
 
 /**

@@ -40,6 +40,8 @@ export function useAddress(): PageAddress {
     const update = (): void => setHash(location.hash);
     addEventListener('hashchange', update);
     addEventListener(addressChanged, update);
+    // This effect runs after the first paint, so the address may already have changed.
+    update();
     return () => {
       removeEventListener('hashchange', update);
       removeEventListener(addressChanged, update);

@@ -52,7 +52,7 @@ afterEach(async ({ task }) => {
 
 /** Without this limit, `expect.poll` waits only one second, which is too short on a busy machine. */
 function eventually<Value>(read: () => Promise<Value>): ReturnType<typeof expect.poll<Value>> {
-  return expect.poll(read, { timeout: 15_000 });
+  return expect.poll(read);
 }
 
 /** Calls the API of the cluster without the browser. */
@@ -535,6 +535,21 @@ browserTest('a read-only console disables its buttons and shows the reason', asy
   expect(await page.getByRole('dialog').count()).toBe(0);
   await page.unroute('**/');
   await page.reload();
+});
+
+browserTest('after a change, the page asks for metadata that contains the change', async () => {
+  const { page } = tab;
+  await tab.goTo('topics');
+  const created = page.waitForResponse('**/*.TopicService/CreateTopic');
+  const revisions: (string | undefined)[] = [];
+  const remember = (request: Request): void => void revisions.push(request.headers()['odradek-metadata-revision']);
+  page.on('request', remember);
+  onTestFinished(() => void page.off('request', remember));
+  await tab.fillDialog('Create topic', { Name: 'own-change' });
+  const { metadataRevision } = (await (await created).json()) as { metadataRevision: string };
+  await eventually(() => Promise.resolve(revisions.some((sent) => Number(sent) >= Number(metadataRevision)))).toBe(
+    true,
+  );
 });
 
 browserTest('a hidden page sends no requests', async () => {
