@@ -15,6 +15,8 @@ export default defineConfig({
     maxWorkers: availableParallelism(),
     testTimeout: hangMs,
     hookTimeout: hangMs,
+    // By default, `expect.poll` waits only one second, which is too short for a process on a busy machine.
+    expect: { poll: { timeout: 30_000 } },
     dangerouslyIgnoreUnhandledErrors: false,
   },
 });

@@ -41,7 +41,7 @@ test('an address gets as many frame connections as are still free', async () => 
   const peerName = vi.spyOn(internals, '_getpeername').mockReturnValue({ address: '10.0.0.1', port: 7 });
   const sockets = Array.from({ length: 20 }, () => connect(hostAndPort(listener.endpoint)).on('error', () => {}));
   await Promise.all(sockets.map((socket) => once(socket, 'connect')));
-  await expect.poll(() => accepted, { timeout: 10_000 }).toBe(4);
+  await expect.poll(() => accepted).toBe(4);
   peerName.mockRestore();
   for (const socket of sockets) socket.destroy();
   await listener.close(100);

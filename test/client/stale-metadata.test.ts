@@ -100,7 +100,7 @@ test('a group reads a topic created later, however late its consumer learns of i
   news.hold();
   await producer.send('audit.us', { value: 'first' });
   const waiting = consumer.next();
-  await expect.poll(() => assigned, { timeout: 20_000 }).toEqual(['audit.eu', 'audit.us']);
+  await expect.poll(() => assigned).toEqual(['audit.eu', 'audit.us']);
   news.letThrough();
   expect(await waiting).toMatchObject({ topic: 'audit.us' });
   await others.admin().topics.delete('audit.eu');
@@ -151,7 +151,7 @@ test('R9: a group that starts at the latest offset misses no record of a new par
   let assigned = 0;
   const onAssigned = ({ length }: { readonly length: number }): void => void (assigned += length);
   const consumer = client.consumer({ group: 'late', topics: ['growing'], from: 'latest', onAssigned });
-  await expect.poll(() => consumer.next({ timeoutMs: 50 }).then(() => assigned), { timeout: 20_000 }).toBe(1);
+  await expect.poll(() => consumer.next({ timeoutMs: 50 }).then(() => assigned)).toBe(1);
   news.hold('/GroupHeartbeat');
   await others.admin().topics.update('growing', { partitions: 2 });
   await producer.send('growing', { value: 'after', partition: 1 });

@@ -61,7 +61,7 @@ browserTest('the list of groups renders only the visible rows, and is sorted and
   await page.getByRole('link', { name: /^group-(?:4999|999)$/ }).waitFor();
   await page.getByRole('button', { name: 'Lag in records' }).click();
   await page.mouse.wheel(0, -1_000_000);
-  await expect.poll(() => rows.first().innerText(), { timeout: 15_000 }).toMatch(/^group-(?:\d00)?7\s.*\s1,000\s/s);
+  await expect.poll(() => rows.first().innerText()).toMatch(/^group-(?:\d00)?7\s.*\s1,000\s/s);
   // The key moves the focus to the filter, so that the following keys are its text.
   await page.keyboard.type('/group-123');
   await tab.see('11 groups');

@@ -117,7 +117,7 @@ test(
     // The group must have read the 50 records that the test deletes, and more than 50 records must remain.
     const countReadPartitions = async (): Promise<number> =>
       (await from.admin().groups.offsets('billing')).filter(({ offset }) => offset > 100).length;
-    await expect.poll(countReadPartitions, { timeout: 30_000 }).toBe(partitions.length);
+    await expect.poll(countReadPartitions).toBe(partitions.length);
     await from.admin().offsets.deleteRecords({ topic, partition: 1 }, 50);
     const folder = join(bench.folder(), 'backup');
     await run('-b', source.api, 'backup', 'create', folder);

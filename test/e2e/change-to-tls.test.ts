@@ -47,7 +47,7 @@ async function untilInSync({ client }: Writer): Promise<void> {
     const { partitions } = await client.admin().topics.get('orders');
     return partitions[0]?.inSync.length ?? 0;
   };
-  await expect.poll(count, { timeout: 30_000 }).toBe(3);
+  await expect.poll(count).toBe(3);
 }
 
 test('a cluster changes to TLS and replaces its CA while clients write records', { timeout: 300_000 }, async () => {
@@ -67,7 +67,7 @@ test('a cluster changes to TLS and replaces its CA while clients write records',
   /** Waits until each node has read its changed certificates. A node can read them twice while a command writes them. */
   const untilReloaded = async (before: readonly number[]): Promise<void> => {
     const areReloaded = () => countReloads().every((count, at) => count > (before[at] ?? 0));
-    await expect.poll(areReloaded, { timeout: 10_000 }).toBe(true);
+    await expect.poll(areReloaded).toBe(true);
   };
   const written: string[] = [];
   try {

@@ -140,7 +140,7 @@ test('lines read before ctrl-C are written and counted', async () => {
   child.stderr.on('data', (chunk: Buffer) => (errorOutput += chunk.toString()));
   child.stdin.write('first\n');
   const read = ['-b', node.api, 'consume', 'lines'];
-  await expect.poll(async () => (await bench.run(read)).stdout, { timeout: 30_000 }).toBe('first\n');
+  await expect.poll(async () => (await bench.run(read)).stdout).toBe('first\n');
   node.child.kill('SIGSTOP');
   child.stdin.write('second\n');
   await delay(100);
@@ -162,14 +162,12 @@ test('ctrl-C during an outage says how to stop at once, and a second ctrl-C does
   let printed = '';
   child.stderr.on('data', (chunk: Buffer) => (printed += chunk.toString()));
   child.stdin.write('first\n');
-  await expect
-    .poll(async () => (await bench.run(['-b', node.api, 'consume', 'lines'])).stdout, { timeout: 30_000 })
-    .toBe('first\n');
+  await expect.poll(async () => (await bench.run(['-b', node.api, 'consume', 'lines'])).stdout).toBe('first\n');
   node.child.kill('SIGSTOP');
   child.stdin.write('second\n');
   await delay(100);
   child.kill('SIGINT');
-  await expect.poll(() => printed, { timeout: 10_000 }).toContain('press ctrl-C again to stop the command immediately');
+  await expect.poll(() => printed).toContain('press ctrl-C again to stop the command immediately');
   child.kill('SIGINT');
   await closed;
   node.child.kill('SIGCONT');

@@ -154,9 +154,7 @@ test('voters and brokers run in separate processes, and records survive the loss
   expect(await ask('topic', 'create', 'orders', '--replication-factor', '2')).toMatchObject({ exitCode: 0 });
   expect(await ask('produce', 'orders')).toMatchObject({ exitCode: 0 });
   process.kill(Number(readFileSync(join(data, 'broker-11.pid'), 'utf8')), 'SIGKILL');
-  await expect
-    .poll(async () => (await ask('consume', 'orders', '-n', '1')).stdout, { timeout: 20_000 })
-    .toContain('a record');
+  await expect.poll(async () => (await ask('consume', 'orders', '-n', '1')).stdout).toContain('a record');
 
   expect(await local('quorum')).toMatchObject({ exitCode: 1, stderr: expect.stringContaining('make up') as string });
   const down = await local('down');

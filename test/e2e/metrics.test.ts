@@ -74,5 +74,5 @@ test('a node reports liveness and readiness, and lists its HTTP pages', async ()
   });
   const node = await bench.serve(bench.folder(), ['metrics.partitions=false']);
   // The broker of the node joins the cluster a moment later.
-  await expect.poll(() => node.page('/readyz'), { timeout: 30_000 }).toEqual({ status: 200, text: 'ok\n' });
+  await expect.poll(() => node.page('/readyz')).toEqual({ status: 200, text: 'ok\n' });
 });

@@ -106,7 +106,7 @@ test.runIf(existsSync(fullDisk))('a node continues while the disk for its log is
   const exited = once(child, 'exit');
   onTestFinished(() => void child.kill('SIGKILL'));
   const ask = async () => (await bench.run(['-b', api, 'quorum', 'status'])).exitCode;
-  await expect.poll(ask, { timeout: 10_000 }).toBe(0);
+  await expect.poll(ask).toBe(0);
   child.kill('SIGTERM');
   expect(await exited).toEqual([0, null]);
 });

@@ -362,10 +362,10 @@ test('the preferred leader leads again after an election', async () => {
   cluster.nodes[2]?.kill();
   const admin = (await cluster.connect()).admin();
   const leader = async (): Promise<number | undefined> => (await admin.topics.get('elected')).partitions[0]?.leader;
-  await expect.poll(leader, { timeout: 20_000 }).toBe(1);
+  await expect.poll(leader).toBe(1);
   expect(await electionOf([0])).toEqual([80]);
   await cluster.nodes[2]?.start();
-  await expect.poll(() => electionOf([0]), { timeout: 20_000 }).not.toEqual([80]);
+  await expect.poll(() => electionOf([0])).not.toEqual([80]);
   expect(await leader()).toBe(3);
 });
 

@@ -92,14 +92,14 @@ test('members share the partitions, and the group continues after the loss of a 
   const group = new Group('billing', 'orders');
   await group.start('a');
   await produce('orders', 0, 60);
-  await expect.poll(() => group.handled.size, { timeout: 20_000 }).toBe(60);
+  await expect.poll(() => group.handled.size).toBe(60);
   expect(group.shares).toEqual([6]);
 
   await group.start('b');
   await group.start('c');
-  await expect.poll(() => group.shares, { timeout: 20_000 }).toEqual([2, 2, 2]);
+  await expect.poll(() => group.shares).toEqual([2, 2, 2]);
   await group.stop('a');
-  await expect.poll(() => group.shares, { timeout: 20_000 }).toEqual([3, 3]);
+  await expect.poll(() => group.shares).toEqual([3, 3]);
 
   const admin = kafka.admin();
   await admin.connect();

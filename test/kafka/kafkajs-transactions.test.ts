@@ -40,7 +40,7 @@ test('T1: kafkajs reads the records and offsets of committed transactions, and n
   await consumer.connect();
   await consumer.subscribe({ topics: ['invoices'], fromBeginning: true });
   await consumer.run({ eachMessage: async ({ message }) => void received.push(message.value?.toString() ?? '') });
-  await expect.poll(() => [...received].sort(), { timeout: 30_000 }).toEqual([...committed].sort());
+  await expect.poll(() => [...received].sort()).toEqual([...committed].sort());
   await consumer.disconnect();
 
   const admin = kafka.admin();

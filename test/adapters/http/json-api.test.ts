@@ -187,7 +187,7 @@ test('the node stops sending to a client that does not read, and ends the call w
   expect(sentBytes).toBeLessThan(20_000_000);
   expect(closed).toEqual([]);
   opened.destroy();
-  await vi.waitFor(() => expect(closed).toMatchObject([{ name: 'cancelled' }]));
+  await expect.poll(() => closed).toMatchObject([{ name: 'cancelled' }]);
 });
 
 test('a call ends at the deadline of the client', async () => {
@@ -258,7 +258,7 @@ test('a request that arrives too slowly ends with an error', async () => {
   const opened = client.open(read, { 'content-type': 'application/connect+json', 'content-length': 100 });
   opened.write(envelope({}));
   const slow = answerTo(opened);
-  await vi.waitFor(() => expect(acceptedReads).toBe(1));
+  await vi.waitFor(() => expect(acceptedReads).toBe(1), 10_000);
   vi.advanceTimersByTime(30_000);
   expect(envelopesIn((await slow).body)).toMatchObject([{ flags: 2, json: { error: { code: 'deadline_exceeded' } } }]);
   expect(received).toEqual([]);

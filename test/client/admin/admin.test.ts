@@ -106,7 +106,7 @@ test('partitions are listed, and their replicas and leaders are moved', async ()
   };
   expect(await find()).toMatchObject({ partition: 0, leader: 1, replicaIds: [1, 2] });
   await partitions.move('moved', [{ partition: 0, brokers: [3, 2] }]);
-  await expect.poll(find, { timeout: 20_000 }).toMatchObject({ replicaIds: [3, 2] });
+  await expect.poll(find).toMatchObject({ replicaIds: [3, 2] });
   await partitions.electLeaders({ topic: 'moved' });
   await expect.poll(find).toMatchObject({ leader: 3 });
   for await (const { topic } of partitions.moves()) expect(topic).not.toBe('moved');

@@ -72,7 +72,7 @@ test('a consumer that joins gets its share, and no finished records of the first
     onRevoked: (partitions) => void revoked.push(...partitions.map(({ partition }) => partition)),
   });
   const running = [first.run(note)];
-  await expect.poll(() => received.size, { timeout: 20_000 }).toBe(40);
+  await expect.poll(() => received.size).toBe(40);
   const assigned: number[] = [];
   const second = client.consumer({
     group: 'depot',
@@ -80,10 +80,10 @@ test('a consumer that joins gets its share, and no finished records of the first
     onAssigned: (partitions) => void assigned.push(...partitions.map(({ partition }) => partition)),
   });
   running.push(second.run(note));
-  await expect.poll(() => assigned.length, { timeout: 20_000 }).toBe(2);
+  await expect.poll(() => assigned.length).toBe(2);
   expect(new Set(revoked)).toEqual(new Set(assigned));
   await writeMore('parcels', 40, 40);
-  await expect.poll(() => received.size, { timeout: 20_000 }).toBe(80);
+  await expect.poll(() => received.size).toBe(80);
   expect([...received.values()].filter((times) => times !== 1)).toEqual([]);
 
   // Other members get the partitions of a closed consumer immediately.
@@ -105,7 +105,7 @@ test('a partition moves to a new member, also while the program pauses and resum
     calls += 1;
     return wait(5);
   });
-  await expect.poll(() => calls, { timeout: 20_000 }).toBeGreaterThan(0);
+  await expect.poll(() => calls).toBeGreaterThan(0);
   const over = new AbortController();
   const pausing = (async () => {
     while (!over.signal.aborted) {
@@ -126,14 +126,14 @@ test('when onRevoked fails, the consumer reports it, and other members get its p
   const first = client.consumer({ group: 'stock', topics: ['shelves'], onRevoked });
   let calls = 0;
   const failed = expect(first.run(() => void (calls += 1))).rejects.toThrow('the disk is full');
-  await expect.poll(() => calls, { timeout: 20_000 }).toBe(10);
+  await expect.poll(() => calls).toBe(10);
   const assigned: unknown[] = [];
   const onAssigned = (partitions: readonly unknown[]): void => void assigned.push(...partitions);
   await using second = client.consumer({ group: 'stock', topics: ['shelves'], onAssigned });
   const other = second.run(() => undefined);
   await failed;
   await first.close();
-  await expect.poll(() => assigned.length, { timeout: 20_000 }).toBe(2);
+  await expect.poll(() => assigned.length).toBe(2);
   await second.close();
   await other;
 });

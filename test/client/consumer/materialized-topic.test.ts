@@ -46,7 +46,7 @@ test('a materialized topic is the same after compaction', async () => {
     for await (const _record of client.consumer({ topics: ['prices'], until: 'end' })) count += 1;
     return count < 36;
   };
-  await expect.poll(looksCompacted, { timeout: 20_000 }).toBe(true);
+  await expect.poll(looksCompacted).toBe(true);
   await using map = await client.materialize(prices);
   expect(Object.fromEntries(map)).toEqual({ apple: 11, pear: 11, plum: 11 });
 });
