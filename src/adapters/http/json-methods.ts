@@ -51,19 +51,24 @@ export class ApiDescriptors {
 
   /**
    * Returns the details of an error in the format of the Connect protocol. `status` is an encoded `google.rpc.Status`.
+   * Returns no details if they cannot be decoded. For example, protobufjs encodes a lone surrogate as invalid UTF-8.
    */
   errorDetails(status: Uint8Array): readonly JsonObject[] {
     const schema = this.#registry.getMessage('google.rpc.Status');
     if (schema === undefined) return [];
-    const { details = [] } = fromBinary(schema, status) as unknown as {
-      details?: { typeUrl: string; value: Uint8Array }[];
-    };
-    return details.map(({ typeUrl, value }) => {
-      const type = typeUrl.replace(typePrefix, '');
-      const message = this.#registry.getMessage(type);
-      const encoded = Buffer.from(value).toString('base64').replaceAll('=', '');
-      return { type, value: encoded, ...(message && { debug: toJson(message, fromBinary(message, value)) }) };
-    });
+    try {
+      const { details = [] } = fromBinary(schema, status) as unknown as {
+        details?: { typeUrl: string; value: Uint8Array }[];
+      };
+      return details.map(({ typeUrl, value }) => {
+        const type = typeUrl.replace(typePrefix, '');
+        const message = this.#registry.getMessage(type);
+        const encoded = Buffer.from(value).toString('base64').replaceAll('=', '');
+        return { type, value: encoded, ...(message && { debug: toJson(message, fromBinary(message, value)) }) };
+      });
+    } catch {
+      return [];
+    }
   }
 }
 

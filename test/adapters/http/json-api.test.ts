@@ -13,7 +13,7 @@ import { statusOf, statusOk, type Status } from '../../../src/base/status.ts';
 import { streamLimitsDefault, type AcceptedStream, type StreamAcceptor } from '../../../src/ports/stream.ts';
 import { acceptUnary } from '../../../src/ports/unary.ts';
 import { publishRequestCodec, readRequestCodec, readResponseCodec } from '../../../src/wire/api/records.ts';
-import { statusOfError } from '../../../src/wire/error-details.ts';
+import { encodeErrorDetails, statusOfError } from '../../../src/wire/error-details.ts';
 import { makeTestAuthority } from '../certificates.ts';
 import { silentLog } from '../../conformance/stream-grpc-fixture.ts';
 import { publicMethods } from '../../node/invalid-requests.ts';
@@ -363,4 +363,18 @@ test('the node does not search for a similar method name for an anonymous client
   await listen({}, { tls: { ...authority.node(1), clientCa: authority.cert }, publicPaths: [], mayRead: () => false });
   const { json } = await client.call('RecordService/Publsh', {});
   expect(json.message).toBe('the API has no method "odradek.v1.RecordService/Publsh"');
+});
+
+test.each([
+  ['message', { message: '\ud800', metadata: {} }],
+  ['metadata', { message: 'wrong name', metadata: { name: '\ud800' } }],
+])('an error with a lone surrogate in its %s is sent without details', (_field, texts) => {
+  const status = encodeErrorDetails({
+    statusCode: 3,
+    reason: 'WRONG',
+    retryAfterMs: undefined,
+    violations: [],
+    ...texts,
+  });
+  expect(new ApiDescriptors(apiDescriptorSet()).errorDetails(status)).toEqual([]);
 });
