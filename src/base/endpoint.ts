@@ -48,3 +48,15 @@ export function isEveryAddress({ host }: HostAndPort): boolean {
 export function isLoopback({ host }: HostAndPort): boolean {
   return host === 'localhost' || host === '::1' || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);
 }
+
+const ipv6Groups = 8;
+const ipv6NetworkGroups = 4;
+
+/** A client can use every IPv6 address of its network, so limits apply to the first 64 bits of the address. */
+export function networkOf(host: string): string {
+  const address = host.replaceAll(/[[\]]/g, '');
+  if (!address.includes(':') || address.startsWith('::ffff:')) return address;
+  const [start = [], end = []] = address.split('::').map((part) => part.split(':').filter((group) => group !== ''));
+  const zeros = new Array<string>(Math.max(0, ipv6Groups - start.length - end.length)).fill('0');
+  return [...start, ...zeros, ...end].slice(0, ipv6NetworkGroups).join(':');
+}

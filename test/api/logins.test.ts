@@ -103,6 +103,47 @@ test('a program that repeats an outdated password does not block other programs 
   expect(await errorOf(passwords, 'correct horse', '10.0.0.1:5000')).toBeUndefined();
 });
 
+/** Returns a function that starts logins whose checks never end. The function returns how many of these logins wait. */
+async function stalledLogins(): Promise<(peers: readonly string[]) => number> {
+  const derive: PasswordHash['derive'] = () => new Promise(() => {});
+  const passwords = passwordsWith({ functions: { ...functions, derive }, metadata: await metadataWith({}) });
+  return (peers) =>
+    peers.filter((peer) => passwords.check({ user: 'alice', password: 'guess' }, peer) instanceof Promise).length;
+}
+
+function peersOf(count: number, hostOf: (index: number) => string): readonly string[] {
+  return Array.from({ length: count }, (_, index) => `${hostOf(index + 1)}:5000`);
+}
+
+test('all addresses of an IPv6 network share one limit for waiting logins', async () => {
+  const countWaiting = await stalledLogins();
+  expect(countWaiting(peersOf(500, (index) => `2001:db8::${index}`))).toBe(100);
+  expect(countWaiting(['2001:db8:0:1::1:5000'])).toBe(1);
+});
+
+test('the waiting logins of a node have a limit, and 100 networks cannot use it up', async () => {
+  const countWaiting = await stalledLogins();
+  let waiting = 0;
+  for (let host = 1; host <= 100; host += 1) waiting += countWaiting(peersOf(100, () => `10.0.0.${host}`));
+  expect(countWaiting(['10.0.1.1:5000'])).toBe(1);
+  waiting += 1 + countWaiting(peersOf(5000, (index) => `2001:db8:${index}::1`));
+  expect(waiting).toBe(2000);
+});
+
+test('a login that has been checked no longer counts as waiting', async () => {
+  const passwords = passwordsWith({ metadata: await metadataWith({}), clock: new ManualClock() });
+  for (let index = 1; index <= 2100; index += 1) {
+    const checked = await passwords.check({ user: `user-${index}`, password: 'guess' }, '10.0.0.1:5000');
+    expect(checked).toMatchObject({ problem: { error: 'authentication-failed' } });
+  }
+});
+
+test('a very long password is rejected without waiting for a check', async () => {
+  const passwords = passwordsWith({ metadata: await metadataWith({ alice: 'correct horse' }) });
+  const checked = passwords.check({ user: 'alice', password: 'a'.repeat(1025) }, '10.0.0.1:5000');
+  expect(checked).toMatchObject({ problem: { error: 'authentication-failed' } });
+});
+
 test('a stopping node does not reject a correct password as wrong', async () => {
   const { find } = await metadataWith({ alice: 'correct horse' });
   let isStopping = false;

@@ -2,6 +2,7 @@
  * Limits the speed at which an attacker can try passwords. The limit applies to each pair of user and address
  * separately, so a program with an outdated password does not affect other programs.
  */
+import { networkOf } from '../../base/endpoint.ts';
 import { RateLimits } from '../../base/rate-limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 
@@ -36,16 +37,4 @@ export class GuessLimit {
 
 function keyOf(host: string, user: string): string {
   return `${networkOf(host)} ${user}`;
-}
-
-const ipv6Groups = 8;
-const ipv6NetworkGroups = 4;
-
-/** A client can use every IPv6 address of its network, so the limit applies to the first 64 bits of the address. */
-function networkOf(host: string): string {
-  const address = host.replaceAll(/[[\]]/g, '');
-  if (!address.includes(':') || address.startsWith('::ffff:')) return address;
-  const [start = [], end = []] = address.split('::').map((part) => part.split(':').filter((group) => group !== ''));
-  const zeros = new Array<string>(Math.max(0, ipv6Groups - start.length - end.length)).fill('0');
-  return [...start, ...zeros, ...end].slice(0, ipv6NetworkGroups).join(':');
 }

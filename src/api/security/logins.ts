@@ -2,6 +2,7 @@
  * Logins of clients without a certificate. gRPC clients send their password or their token with each call, in the header
  * `authorization` (RFC 7617, RFC 6750). When a login is no longer valid, its calls and connections end.
  */
+import { networkOf } from '../../base/endpoint.ts';
 import type { Identity } from '../../base/identity.ts';
 import { PeerMemoryBudget } from '../../base/peer-budget.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -35,7 +36,7 @@ const rememberedMax = 10_000;
 const checkMs = 1000;
 /**
  * Limits for the memory of messages that arrive before the node has checked the password. `connectionBytesMax` is the
- * limit for each client address.
+ * limit for each client network.
  */
 const earlyMessageLimits = { connectionBytesMax: 16 * 1024 * 1024, listenerBytesMax: 64 * 1024 * 1024 };
 /**
@@ -140,14 +141,14 @@ export class Logins {
       if (password === undefined) return openIfValid(this.checkToken(token ?? '', peer), stream, open);
       const checked = this.passwords.check(password, peer);
       return checked instanceof Promise
-        ? this.#openAfterCheck(checked, hostOfPeer(peer), stream, open)
+        ? this.#openAfterCheck(checked, networkOf(hostOfPeer(peer)), stream, open)
         : openIfValid(checked, stream, open);
     };
   }
 
   #openAfterCheck(
     checking: Promise<Result<Login, ApiProblem>>,
-    host: string,
+    network: string,
     stream: AcceptedStream,
     open: (login: Login) => StreamHandlers,
   ): StreamHandlers {
@@ -158,7 +159,7 @@ export class Logins {
     const decide = (checked: Result<Login, ApiProblem>): void => {
       if (isDecided) return;
       isDecided = true;
-      budget.release(host, storedBytes);
+      budget.release(network, storedBytes);
       early.passTo(openIfValid(checked, stream, open));
     };
     checking.then(decide).catch(this.#options.onBug);
@@ -168,7 +169,7 @@ export class Logins {
         if (isDecided) return;
         const bytes = ownedMessage.length + messageOverheadBytes;
         storedBytes += bytes;
-        if (!budget.reserve(host, bytes)) decide(refused(tooManyEarlyBytes));
+        if (!budget.reserve(network, bytes)) decide(refused(tooManyEarlyBytes));
       },
       onCredit: () => early.onCredit(),
       onEnd: () => early.onEnd(),

@@ -2,6 +2,8 @@
  * Checks passwords. gRPC clients send their password with each call, so the node remembers the passwords that it has
  * checked.
  */
+import { ClientShares } from '../../base/client-shares.ts';
+import { networkOf } from '../../base/endpoint.ts';
 import { isUserName, type Identity } from '../../base/identity.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import { ComputationLimiter } from '../../base/semaphore.ts';
@@ -47,8 +49,13 @@ interface CheckedLogin {
 }
 
 const rememberedMax = 10_000;
-/** Maximum number of logins per address that can wait for a password check. */
+/** Maximum number of logins that can wait for a password check: of one network (`networkOf`), and of all networks. */
 const waitingMax = 100;
+const totalWaitingMax = 2000;
+/** The limit of one network while half of `totalWaitingMax` is used. A few networks therefore cannot block all others. */
+const crowdedWaitingMax = 2;
+/** `SetPassword` accepts 256 characters, but an imported hash can belong to a longer password. */
+const passwordLengthMax = 1024;
 const secretBytes = 32;
 
 export class Passwords {
@@ -63,8 +70,9 @@ export class Passwords {
   /** Pauses after each check of a password, so that wrong passwords cannot use a whole processor. */
   readonly #limiter: ComputationLimiter;
   readonly #guesses: GuessLimit;
-  /** Number of waiting logins of each address. */
-  readonly #waiting = new Map<string, number>();
+  /** Number of waiting logins of each network. */
+  readonly #waiting = new ClientShares();
+  #totalWaiting = 0;
 
   get functions(): PasswordHash {
     return this.#options.functions;
@@ -86,8 +94,8 @@ export class Passwords {
    * which the user has already logged in can continue.
    */
   #findResult(login: TypedPassword, peer: string): Result<Login, ApiProblem> | undefined {
-    const { user } = login;
-    if (!isUserName(user)) return refused(wrongPassword);
+    const { user, password } = login;
+    if (!isUserName(user) || password.length > passwordLengthMax) return refused(wrongPassword);
     // While the node starts or stops, the node has no metadata, and cannot check passwords.
     const metadata = this.#options.metadata.find();
     if (!metadata.ok) return metadata;
@@ -115,10 +123,13 @@ export class Passwords {
   check(login: TypedPassword, peer: string): Result<Login, ApiProblem> | Promise<Result<Login, ApiProblem>> {
     const known = this.#findResult(login, peer);
     if (known !== undefined) return known;
-    const host = hostOfPeer(peer);
-    if ((this.#waiting.get(host) ?? 0) >= waitingMax) return refused(tooManyLogins);
+    const network = networkOf(hostOfPeer(peer));
+    const waiting = this.#waiting.usedBy(network);
+    if (waiting >= waitingMax) return refused(tooManyLogins);
+    if (this.#totalWaiting >= (waiting < crowdedWaitingMax ? totalWaitingMax : totalWaitingMax / 2))
+      return refused(tooManyLoginsInTotal);
     // While this login waited, the node may have checked the same password for another login.
-    return this.#inTurn(host, async () => this.#findResult(login, peer) ?? this.#verify(login, peer));
+    return this.#inTurn(network, async () => this.#findResult(login, peer) ?? this.#verify(login, peer));
   }
 
   async #verify(login: TypedPassword, peer: string): Promise<Result<Login, ApiProblem>> {
@@ -225,20 +236,16 @@ export class Passwords {
     return Buffer.from(this.#options.functions.authenticate('sha256', this.#secret, text)).toString('base64');
   }
 
-  /** Clients from different addresses take turns. */
-  async #inTurn<Value>(host: string, check: () => Promise<Value>): Promise<Value> {
-    this.#countWaiting(host, 1);
+  /** Clients from different networks take turns. */
+  async #inTurn<Value>(network: string, check: () => Promise<Value>): Promise<Value> {
+    this.#waiting.take(network, 1);
+    this.#totalWaiting += 1;
     try {
-      return await this.#limiter.run(host, check);
+      return await this.#limiter.run(network, check);
     } finally {
-      this.#countWaiting(host, -1);
+      this.#waiting.release(network, 1);
+      this.#totalWaiting -= 1;
     }
-  }
-
-  #countWaiting(host: string, change: 1 | -1): void {
-    const count = (this.#waiting.get(host) ?? 0) + change;
-    if (count === 0) this.#waiting.delete(host);
-    else this.#waiting.set(host, count);
   }
 }
 
@@ -261,5 +268,12 @@ const tooManyLogins: ApiProblem = {
   error: 'limit-reached',
   message: `${waitingMax} logins from this address wait on this node; retry later, or use a certificate`,
   metadata: { limit: 'waitingMax', value: String(waitingMax) },
+  retryAfterMs: 1000,
+};
+
+const tooManyLoginsInTotal: ApiProblem = {
+  error: 'limit-reached',
+  message: 'too many logins wait on this node; retry later, or use a certificate',
+  metadata: { limit: 'totalWaitingMax', value: String(totalWaitingMax) },
   retryAfterMs: 1000,
 };
