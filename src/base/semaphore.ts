@@ -14,10 +14,20 @@ export class FairQueue<Owner, Item> {
     return this.#items.has(owner);
   }
 
+  owners(): Iterable<Owner> {
+    return this.#items.keys();
+  }
+
   add(owner: Owner, item: Item): void {
     const items = this.#items.get(owner);
     if (items === undefined) this.#items.set(owner, [item]);
     else items.push(item);
+  }
+
+  takeAll(owner: Owner): readonly Item[] {
+    const items = this.#items.get(owner) ?? [];
+    this.#items.delete(owner);
+    return items;
   }
 
   takeNext(): { readonly owner: Owner; readonly item: Item } | undefined {

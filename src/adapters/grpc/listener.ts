@@ -30,6 +30,7 @@ import {
   httpWindowBytes,
   refuseOpenNetwork,
   serverOptions,
+  waitingBytesMax,
 } from './options.ts';
 import { PeerMemoryBudget } from '../../base/peer-budget.ts';
 import { TlsAcceptor } from '../tls.ts';
@@ -163,7 +164,7 @@ export class GrpcListener implements Listener {
     for (const http2Server of inside.ok ? inside.value : []) {
       refuseCompression(http2Server);
       ignoreFarDeadlines(http2Server);
-      scheduleStreamsFairly(http2Server);
+      scheduleStreamsFairly(http2Server, waitingBytesMax(this.#options.listenerLimits));
       http2Server.on('session', (session) => {
         widenConnectionWindow(session, httpWindowBytes(this.#options.limits));
         session.once('remoteSettings', () => this.#connections.onHandshake(session.socket));

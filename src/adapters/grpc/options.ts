@@ -69,6 +69,14 @@ export function handshakeLimits({
   return { handshakeMsMax, handshakesMax: Math.max(1, connectionsMax / handshakesPart) };
 }
 
+/** Enough for all streams of one connection, each with the largest headers and a small request. */
+const waitingBytesMin = 32 * 1024 * 1024;
+
+/** Returns the memory limit for the calls that a listener has not started yet. */
+export function waitingBytesMax({ listenerBytesMax }: ListenerLimits): number {
+  return Math.max(waitingBytesMin, listenerBytesMax / 4);
+}
+
 export interface GrpcNetworkOptions {
   readonly limits: StreamLimits;
   readonly listenerLimits: ListenerLimits;

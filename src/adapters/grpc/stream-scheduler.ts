@@ -2,47 +2,117 @@
  * Limits the number of incoming calls that a grpc-js server starts in one iteration of the event loop. The connections
  * take turns. The limit is needed because one packet can open and reset hundreds of streams. Each stream costs grpc-js
  * about a millisecond.
+ *
+ * The scheduler also limits the memory of the calls that wait. No other limit counts these calls, and the node has not
+ * checked their credentials yet.
  */
-import type { Http2Server, Http2Session, ServerHttp2Stream } from 'node:http2';
+import { constants, type Http2Server, type Http2Session, type ServerHttp2Stream } from 'node:http2';
+import { ClientShares } from '../../base/client-shares.ts';
+import { networkOf } from '../../base/endpoint.ts';
 import { FairQueue } from '../../base/semaphore.ts';
 
 export const callsPerTurnMax = 16;
 export const newConnectionsPerTurnMax = 2;
+/**
+ * Maximum size of the headers of a call. A token has at most 12,000 characters. The HTTP/2 setting for this limit is
+ * not enough, because Node.js applies a setting only after the client has acknowledged it.
+ */
+const headerBytesMax = 16 * 1024;
+/** Memory that a stream needs in addition to its headers and its data. */
+const streamOverheadBytes = 4096;
+/** Memory that a header or a chunk of data needs in addition to its bytes. */
+const pieceOverheadBytes = 128;
+/**
+ * A refused stream uses memory until the end of the iteration. If one iteration has refused more streams than this
+ * number, the scheduler closes each connection that continues to open many streams in this iteration.
+ */
+export const refusedPerTurnMax = 50_000;
+
+interface Connection {
+  readonly network: string;
+  hasTakenAnswer: boolean;
+  waitingCalls: number;
+  waitingBytes: number;
+}
 
 interface Arrived {
   readonly stream: ServerHttp2Stream;
-  readonly begin: () => void;
+  /** Starts the call. It is undefined after the call has left the queue, so that the headers of the call are freed. */
+  begin: (() => void) | undefined;
+  bytes: number;
 }
 
 /** All other handlers of the event `stream` must already be registered. */
-export function scheduleStreamsFairly(http2Server: Http2Server): void {
+export function scheduleStreamsFairly(http2Server: Http2Server, waitingBytesMax: number): void {
   const begins = http2Server.listeners('stream');
   http2Server.removeAllListeners('stream');
-  const turns = new StreamScheduler();
-  http2Server.on('stream', (stream, ...rest) => {
+  const turns = new StreamScheduler(waitingBytesMax);
+  http2Server.on('stream', (stream, headers, flags, rawHeaders: readonly string[] = []) => {
     // An unhandled error ends the process, so the stream needs this handler until grpc-js takes over.
-    stream.on('error', () => {});
-    turns.add({ stream, begin: () => begins.forEach((begin) => void begin.call(http2Server, stream, ...rest)) });
+    stream.on('error', ignoreError);
+    const headerBytes = rawHeaders.reduce((bytes, text) => bytes + text.length, 0);
+    if (headerBytes > headerBytesMax) {
+      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      return;
+    }
+    turns.add({
+      stream,
+      begin: () => begins.forEach((begin) => void begin.call(http2Server, stream, headers, flags, rawHeaders)),
+      bytes: streamOverheadBytes + headerBytes + (rawHeaders.length / 2) * pieceOverheadBytes,
+    });
   });
 }
 
-type Line = FairQueue<Http2Session | undefined, Arrived>;
+/** A closure inside the handler of the event `stream` would keep the headers of a refused stream in memory. */
+function ignoreError(): void {}
+
+type Line = FairQueue<Connection, Arrived>;
 
 class StreamScheduler {
+  readonly #waitingBytesMax: number;
   readonly #knownConnections: Line = new FairQueue();
   readonly #newConnections: Line = new FairQueue();
-  readonly #haveTakenAnswers = new WeakSet<Http2Session>();
+  readonly #connections = new WeakMap<Http2Session, Connection>();
+  readonly #bytesByNetwork = new ClientShares();
+  #waitingBytes = 0;
+  /** The streams that the next iteration resets. */
+  readonly #refused: ServerHttp2Stream[] = [];
   #begun = 0;
   #newcomersBegun = 0;
   #isRunScheduled = false;
 
+  constructor(waitingBytesMax: number) {
+    this.#waitingBytesMax = waitingBytesMax;
+  }
+
   add(arrived: Arrived): void {
     const { session } = arrived.stream;
+    if (session === undefined) return;
+    const connection = this.#connectionOf(session);
+    if (this.#refused.length > refusedPerTurnMax && connection.waitingCalls >= callsPerTurnMax) {
+      session.destroy();
+      return;
+    }
     // If a connection already has calls in `#newConnections`, its next call goes there too. This keeps its calls in
     // order.
-    const isKnown = session !== undefined && this.#haveTakenAnswers.has(session) && !this.#newConnections.has(session);
-    (isKnown ? this.#knownConnections : this.#newConnections).add(session, arrived);
+    const isKnown = connection.hasTakenAnswer && !this.#newConnections.has(connection);
+    (isKnown ? this.#knownConnections : this.#newConnections).add(connection, arrived);
+    connection.waitingCalls += 1;
+    this.#reserve(connection, arrived.bytes);
     this.#beginSome();
+    if (arrived.begin === undefined) return;
+    this.#countData(connection, arrived);
+    this.#makeRoom();
+  }
+
+  #connectionOf(session: Http2Session): Connection {
+    let connection = this.#connections.get(session);
+    if (connection === undefined) {
+      const network = networkOf(session.socket.remoteAddress ?? '');
+      connection = { network, hasTakenAnswer: false, waitingCalls: 0, waitingBytes: 0 };
+      this.#connections.set(session, connection);
+    }
+    return connection;
   }
 
   #beginSome(): void {
@@ -55,6 +125,7 @@ class StreamScheduler {
       this.#isRunScheduled = false;
       this.#begun = 0;
       this.#newcomersBegun = 0;
+      for (const stream of this.#refused.splice(0)) stream.close(constants.NGHTTP2_REFUSED_STREAM);
       this.#beginSome();
     });
   }
@@ -62,19 +133,73 @@ class StreamScheduler {
   /** Starts the next open call of the queue. Returns false if the queue contains no open call. */
   #beginNext(line: Line): boolean {
     for (let next = line.takeNext(); next !== undefined; next = line.takeNext()) {
-      const { owner: session, item: arrived } = next;
-      if (arrived.stream.closed || arrived.stream.destroyed) continue;
-      this.#begin(arrived, session);
+      const { owner: connection, item: arrived } = next;
+      const { stream, begin } = arrived;
+      this.#release(connection, arrived);
+      if (stream.closed || stream.destroyed) continue;
+      if (!connection.hasTakenAnswer)
+        stream.once('close', () => {
+          if (stream.writableFinished) connection.hasTakenAnswer = true;
+        });
+      begin?.();
       return true;
     }
     return false;
   }
 
-  #begin({ stream, begin }: Arrived, session: Http2Session | undefined): void {
-    if (session !== undefined && !this.#haveTakenAnswers.has(session))
-      stream.once('close', () => {
-        if (stream.writableFinished) this.#haveTakenAnswers.add(session);
-      });
-    begin();
+  /**
+   * Counts the data that Node.js buffers for a waiting stream. A listener of the event `data` would consume the data,
+   * so the method wraps `push` instead.
+   */
+  #countData(connection: Connection, arrived: Arrived): void {
+    const { stream } = arrived;
+    const push = stream.push.bind(stream);
+    stream.push = (chunk: Uint8Array | null) => {
+      if (arrived.begin !== undefined && chunk !== null) {
+        const bytes = chunk.length + pieceOverheadBytes;
+        arrived.bytes += bytes;
+        this.#reserve(connection, bytes);
+        this.#makeRoom();
+      }
+      return push(chunk);
+    };
+  }
+
+  #reserve(connection: Connection, bytes: number): void {
+    connection.waitingBytes += bytes;
+    this.#bytesByNetwork.take(connection.network, bytes);
+    this.#waitingBytes += bytes;
+  }
+
+  #release(connection: Connection, arrived: Arrived): void {
+    arrived.begin = undefined;
+    connection.waitingCalls -= 1;
+    connection.waitingBytes -= arrived.bytes;
+    this.#bytesByNetwork.release(connection.network, arrived.bytes);
+    this.#waitingBytes -= arrived.bytes;
+  }
+
+  /**
+   * At the memory limit, refuses all waiting calls of the connection that uses the most memory. The resets are sent
+   * later, because the HTTP/2 library may be reading a frame of one of these streams.
+   */
+  #makeRoom(): void {
+    while (this.#waitingBytes > this.#waitingBytesMax) {
+      const connection = [...this.#knownConnections.owners(), ...this.#newConnections.owners()].reduce((one, other) =>
+        this.#usesMore(other, one) ? other : one,
+      );
+      for (const line of [this.#knownConnections, this.#newConnections])
+        for (const arrived of line.takeAll(connection)) {
+          this.#release(connection, arrived);
+          // `resume` discards the data of the stream.
+          this.#refused.push(arrived.stream.resume());
+        }
+    }
+  }
+
+  /** Compares the networks first, so that an attacker gains nothing from many small connections. */
+  #usesMore(one: Connection, other: Connection): boolean {
+    const difference = this.#bytesByNetwork.usedBy(one.network) - this.#bytesByNetwork.usedBy(other.network);
+    return difference === 0 ? one.waitingBytes > other.waitingBytes : difference > 0;
   }
 }

@@ -5,17 +5,45 @@ import {
   scheduleStreamsFairly,
   callsPerTurnMax,
   newConnectionsPerTurnMax,
+  refusedPerTurnMax,
 } from '../../../src/adapters/grpc/stream-scheduler.ts';
+
+class FakeSession {
+  destroyed = false;
+  readonly name: string;
+  readonly socket: { readonly remoteAddress: string };
+
+  constructor(name: string, remoteAddress = '10.0.0.1') {
+    this.name = name;
+    this.socket = { remoteAddress };
+  }
+
+  destroy(): void {
+    this.destroyed = true;
+  }
+}
 
 class FakeStream extends EventEmitter {
   closed = false;
   writableFinished = false;
   readonly destroyed = false;
-  readonly session: { readonly name: string };
+  readonly session: FakeSession;
 
   constructor(session: FakeStream['session']) {
     super();
     this.session = session;
+  }
+
+  push(): boolean {
+    return true;
+  }
+
+  resume(): this {
+    return this;
+  }
+
+  close(): void {
+    this.closed = true;
   }
 
   takeAnswer(): void {
@@ -26,11 +54,11 @@ class FakeStream extends EventEmitter {
 }
 
 /** A server with a listener that records the connection of each stream. */
-function listeningServer() {
+function listeningServer(waitingBytesMax = Infinity) {
   const server = new EventEmitter();
   const begun: string[] = [];
   server.on('stream', (stream: FakeStream, headers: string) => begun.push(`${stream.session.name} ${headers}`));
-  scheduleStreamsFairly(server as unknown as Http2Server);
+  scheduleStreamsFairly(server as unknown as Http2Server, waitingBytesMax);
   const open = (session: FakeStream['session'], count = 1): readonly FakeStream[] =>
     Array.from({ length: count }, () => {
       const stream = new FakeStream(session);
@@ -41,8 +69,8 @@ function listeningServer() {
 }
 
 const nextTurn = (): Promise<unknown> => new Promise(setImmediate);
-const greedy = { name: 'greedy' };
-const modest = { name: 'modest' };
+const greedy = new FakeSession('greedy');
+const modest = new FakeSession('modest');
 
 test('a new call starts at once, and one among hundreds of another connection is next', async () => {
   const { begun, open } = listeningServer();
@@ -74,4 +102,25 @@ test('calls that are reset before their turn never start, and their errors stop 
   await nextTurn();
   open(modest);
   expect(begun.slice(newConnectionsPerTurnMax)).toEqual(['modest asks']);
+});
+
+const waitingBytesMax = 16 * 1024 * 1024;
+
+test('many small connections of one network cannot displace a large connection of another network', async () => {
+  const { open } = listeningServer(waitingBytesMax);
+  const ordinary = open(modest, 1000);
+  const flood = Array.from({ length: 100 }, (_, at) => open(new FakeSession('greedy', `2001:db8::${at}`), 100)).flat();
+  await nextTurn();
+  expect(ordinary.filter(({ closed }) => closed)).toHaveLength(0);
+  expect(flood.filter(({ closed }) => !closed).length).toBeLessThan(4000);
+});
+
+test('after very many refused streams in one iteration, a connection that opens many streams is closed', () => {
+  const { open } = listeningServer(waitingBytesMax);
+  const [first, last, small] = [new FakeSession('first'), new FakeSession('last'), new FakeSession('small')];
+  open(first, 1000);
+  for (let streams = 0; streams < refusedPerTurnMax + 10_000; streams += 1000) open(new FakeSession('greedy'), 1000);
+  open(last, 1000);
+  open(small, callsPerTurnMax);
+  expect([first, last, small].map(({ destroyed }) => destroyed)).toEqual([false, true, false]);
 });
