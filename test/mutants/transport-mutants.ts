@@ -327,9 +327,9 @@ export const transportMutants: readonly Mutant[] = [
   },
   {
     id: 'T63',
-    bug: 'one iteration can collect any number of refused streams',
+    bug: 'any number of refused streams can wait for their reset',
     file: 'src/adapters/grpc/stream-scheduler.ts',
-    find: 'this.#refused.length > refusedPerTurnMax',
+    find: 'this.#mustClose(connection)',
     replace: 'false',
     tests: ['test/adapters/grpc/stream-scheduler.test.ts'],
     breaks: /after very many refused streams/,

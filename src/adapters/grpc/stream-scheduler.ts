@@ -22,11 +22,13 @@ const headerBytesMax = 16 * 1024;
 const streamOverheadBytes = 4096;
 /** Memory that a header or a chunk of data needs in addition to its bytes. */
 const pieceOverheadBytes = 128;
+/** A reset takes about 0.1 ms, so thousands of resets in one iteration would block the event loop. */
+export const resetsPerTurnMax = 128;
 /**
- * A refused stream uses memory until the end of the iteration. If one iteration has refused more streams than this
- * number, the scheduler closes each connection that continues to open many streams in this iteration.
+ * A refused stream uses memory until its reset. Above these numbers of refused streams, the scheduler closes each
+ * connection that opens many streams: first only in the networks of the refused streams, and then in all networks.
  */
-export const refusedPerTurnMax = 50_000;
+export const refusedMax = { sameNetwork: 10_000, everyNetwork: 30_000 };
 
 interface Connection {
   readonly network: string;
@@ -75,8 +77,9 @@ class StreamScheduler {
   readonly #connections = new WeakMap<Http2Session, Connection>();
   readonly #bytesByNetwork = new ClientShares();
   #waitingBytes = 0;
-  /** The streams that the next iteration resets. */
-  readonly #refused: ServerHttp2Stream[] = [];
+  /** The refused streams that the scheduler has not reset yet. */
+  readonly #refused: { readonly stream: ServerHttp2Stream; readonly network: string }[] = [];
+  readonly #refusedByNetwork = new ClientShares();
   #begun = 0;
   #newcomersBegun = 0;
   #isRunScheduled = false;
@@ -89,7 +92,7 @@ class StreamScheduler {
     const { session } = arrived.stream;
     if (session === undefined) return;
     const connection = this.#connectionOf(session);
-    if (this.#refused.length > refusedPerTurnMax && connection.waitingCalls >= callsPerTurnMax) {
+    if (this.#mustClose(connection)) {
       session.destroy();
       return;
     }
@@ -115,17 +118,26 @@ class StreamScheduler {
     return connection;
   }
 
+  #mustClose({ network, waitingCalls }: Connection): boolean {
+    if (waitingCalls < callsPerTurnMax) return false;
+    const hasRefused = this.#refusedByNetwork.usedBy(network) > 0;
+    return this.#refused.length > (hasRefused ? refusedMax.sameNetwork : refusedMax.everyNetwork);
+  }
+
   #beginSome(): void {
     while (this.#begun < callsPerTurnMax && this.#beginNext(this.#knownConnections)) this.#begun += 1;
     while (this.#newcomersBegun < newConnectionsPerTurnMax && this.#beginNext(this.#newConnections))
       this.#newcomersBegun += 1;
-    if (this.#isRunScheduled || this.#begun + this.#newcomersBegun === 0) return;
+    if (this.#isRunScheduled || this.#begun + this.#newcomersBegun + this.#refused.length === 0) return;
     this.#isRunScheduled = true;
     setImmediate(() => {
       this.#isRunScheduled = false;
       this.#begun = 0;
       this.#newcomersBegun = 0;
-      for (const stream of this.#refused.splice(0)) stream.close(constants.NGHTTP2_REFUSED_STREAM);
+      for (const { stream, network } of this.#refused.splice(0, resetsPerTurnMax)) {
+        this.#refusedByNetwork.release(network, 1);
+        stream.close(constants.NGHTTP2_REFUSED_STREAM);
+      }
       this.#beginSome();
     });
   }
@@ -192,7 +204,8 @@ class StreamScheduler {
         for (const arrived of line.takeAll(connection)) {
           this.#release(connection, arrived);
           // `resume` discards the data of the stream.
-          this.#refused.push(arrived.stream.resume());
+          this.#refused.push({ stream: arrived.stream.resume(), network: connection.network });
+          this.#refusedByNetwork.take(connection.network, 1);
         }
     }
   }

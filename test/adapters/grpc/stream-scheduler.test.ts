@@ -5,7 +5,8 @@ import {
   scheduleStreamsFairly,
   callsPerTurnMax,
   newConnectionsPerTurnMax,
-  refusedPerTurnMax,
+  refusedMax,
+  resetsPerTurnMax,
 } from '../../../src/adapters/grpc/stream-scheduler.ts';
 
 class FakeSession {
@@ -111,16 +112,26 @@ test('many small connections of one network cannot displace a large connection o
   const ordinary = open(modest, 1000);
   const flood = Array.from({ length: 100 }, (_, at) => open(new FakeSession('greedy', `2001:db8::${at}`), 100)).flat();
   await nextTurn();
+  expect(flood.filter(({ closed }) => closed)).toHaveLength(resetsPerTurnMax);
+  for (let turn = 0; turn < 100; turn += 1) await nextTurn();
   expect(ordinary.filter(({ closed }) => closed)).toHaveLength(0);
   expect(flood.filter(({ closed }) => !closed).length).toBeLessThan(4000);
 });
 
-test('after very many refused streams in one iteration, a connection that opens many streams is closed', () => {
+test('after very many refused streams, connections of the same network that open many streams are closed', () => {
   const { open } = listeningServer(waitingBytesMax);
-  const [first, last, small] = [new FakeSession('first'), new FakeSession('last'), new FakeSession('small')];
-  open(first, 1000);
-  for (let streams = 0; streams < refusedPerTurnMax + 10_000; streams += 1000) open(new FakeSession('greedy'), 1000);
-  open(last, 1000);
+  for (let streams = 0; streams < 2 * refusedMax.sameNetwork; streams += 1000) open(new FakeSession('greedy'), 1000);
+  const [large, small, other] = [new FakeSession('large'), new FakeSession('small'), new FakeSession('other', '::2')];
+  open(large, 1000);
   open(small, callsPerTurnMax);
-  expect([first, last, small].map(({ destroyed }) => destroyed)).toEqual([false, true, false]);
+  open(other, 1000);
+  expect([large, small, other].map(({ destroyed }) => destroyed)).toEqual([true, false, false]);
+});
+
+test('the number of refused streams has a limit even if each connection has its own network', () => {
+  const { open } = listeningServer(waitingBytesMax);
+  const count = refusedMax.everyNetwork / 1000 + 10;
+  const sessions = Array.from({ length: count }, (_, at) => new FakeSession('greedy', `10.0.1.${at}`));
+  for (const session of sessions) open(session, 1000);
+  expect(sessions.at(-1)?.destroyed).toBe(true);
 });
