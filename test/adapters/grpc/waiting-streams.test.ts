@@ -48,7 +48,9 @@ async function outcomesOf(
   const call = (): Promise<string | number> =>
     new Promise((resolve) => {
       const request = session.request(headers).on('error', () => {});
-      request.on('trailers', (trailers) => resolve(`status ${String(trailers['grpc-status'])}`));
+      request.on('trailers', (trailers: Record<string, unknown>) =>
+        resolve(`status ${String(trailers['grpc-status'])}`),
+      );
       request.on('close', () => resolve(request.rstCode));
       request.resume().end(frame);
     });
