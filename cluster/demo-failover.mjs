@@ -8,7 +8,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 const topic = 'failover-demo';
 const partitions = 3;
-/** With this interval, the demo writes about 2000 records per second, so that some records are always in flight. */
+/**
+ * With this interval, the demo writes about 2000 records per second. At this rate, some records are always in flight.
+ */
 const writeIntervalMs = 5;
 const recordsAtOnce = 10;
 const pauseMs = 2000;
@@ -17,8 +19,8 @@ const waitMsMax = 30_000;
 
 /**
  * `connect` comes from the client library, and `brokers` is a list of endpoints. The functions `nodeName`, `kill` and
- * `restart` take a node id. `recordFile` is the path of a file that lists all acknowledged records. `demoFailover`
- * returns true if all records are correct.
+ * `restart` take a node id. `recordFile` is the path of the file with all acknowledged records. `demoFailover` returns
+ * true if all records are correct.
  */
 export async function demoFailover({ connect, brokers, recordFile, ...processes }) {
   const startedMs = performance.now();

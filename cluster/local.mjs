@@ -73,7 +73,7 @@ await commands[name](argument);
 async function quorum(written) {
   const brokers = known('broker').length;
   if (brokers > 0) refuseOtherCluster(`a cluster with ${brokers} separate brokers`, 'quorum');
-  // The default is the number of existing voters, so that a stopped quorum starts again with all of its voters.
+  // If a quorum already exists, the default is its number of voters. A restart then includes all voters.
   const count = nodeCount('VOTERS', written, { known: known('voter').length, byDefault: votersDefault });
   const voters = Array.from({ length: count }, (_, at) => node('voter', at + 1));
   checkQuorumSize(voters);
@@ -145,8 +145,8 @@ Kafka clients connect to ${kafka}. Next steps:
 }
 
 /**
- * Returns the option `-b` for the local cluster, or an empty string if commands do not need the option. They need it,
- * for example, if the current context points to another cluster.
+ * Returns the option `-b` for the local cluster, or an empty string if commands do not need the option. Commands need
+ * the option, for example, if the current context points to another cluster.
  */
 function brokersOption(nodes) {
   const clusterOf = (...option) => odradek([...option, '-o', 'name', 'cluster', 'info']).stdout;
@@ -263,7 +263,8 @@ async function status() {
   if (nodes.length === 0) fail('there is no cluster; start one with: make quorum');
   const running = known('voter').filter((each) => findProcess(each) !== undefined);
   const silent = await findSilent(nodes);
-  // A command calls the nodes in this order. If the first node hangs, the command waits for it until the timeout.
+  // A command calls the nodes in this order. Nodes that do not answer come last, because the command would wait for
+  // them until its timeout.
   const endpoints = running.map(({ api }) => api).sort((left, right) => silent.has(left) - silent.has(right));
   const run = (...words) => odradek(['-b', endpoints.join(','), ...words]);
   const quorum = running.length === 0 ? undefined : run('-o', 'json', 'quorum', 'status');
@@ -277,7 +278,7 @@ async function status() {
     const pid = findProcess(each);
     const isLeader = kind === 'voter' && id === leaderId;
     const broker = brokers.find(({ brokerId }) => brokerId === id);
-    // The cluster detects a stopped node only after the node has missed some heartbeats.
+    // A stopped node can still appear as active or as the leader until it has missed some heartbeats.
     if (pid === undefined && (isLeader || broker?.state === 'active')) undetected.push(name);
     if (pid === undefined) return [name, 'down', api, '-', '-', '-', '-'];
     const role = kind === 'broker' ? '-' : isLeader ? 'leader' : 'voter';

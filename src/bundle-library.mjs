@@ -43,8 +43,8 @@ writeLicenses(join(outdir, 'licenses.txt'), metafile);
 writeFileSync(join(outdir, 'wire/protobuf-runtime.d.ts'), 'export interface Reader {}\nexport interface Writer {}\n');
 const importedTypes = /^import type \{ (.+) \} from '(?![.]|node:).+';$/gm;
 
-// The declarations use Node.js types. Without the setting `types`, the compiler loads them only if a reference
-// directive names them.
+// The declarations use Node.js types. The reference directive makes the user's compiler load these types, even without
+// the setting `types`.
 for (const entry of ['index.d.ts', 'testing/index.d.ts']) {
   const file = join(outdir, entry);
   writeFileSync(file, `/// <reference types="node" />\n${readFileSync(file, 'utf8')}`);

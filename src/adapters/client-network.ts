@@ -1,6 +1,6 @@
 /**
  * The gRPC network for the command line and the client library. The network uses plaintext unless TLS is configured.
- * The network writes no log messages, because the caller gets every error.
+ * The network writes no log messages, because it returns every error to the caller.
  */
 import { grpcNetwork } from './grpc/network.ts';
 import { listenerLimitsDefault, type ChannelTls } from './grpc/options.ts';
@@ -16,8 +16,8 @@ export const silentLog: EventLog = {
 const warningIntervalMs = 60_000;
 
 /**
- * Prints messages of the levels `info`, `warn` and `error` on stderr, for programs without an event log. The client
- * uses `info` only to report the end of an outage.
+ * Prints messages of the levels `info`, `warn` and `error` on stderr. It is for programs that have no event log. The
+ * client uses `info` only to report the end of an outage.
  */
 export function warningLog(): EventLog {
   const printedAtMs = new Map<string, number>();

@@ -1,15 +1,13 @@
 /**
- * The clock and the timers of this machine. By default, timers keep the process alive, so that a command does not end
- * before the retry of a failed call. A component that stops must cancel its timers.
+ * The clock and the timers of this machine. By default, timers keep the process alive. Otherwise, a command could end
+ * while it waits to retry a failed call. When a component stops, it must cancel its timers.
  */
 import { performance } from 'node:perf_hooks';
 import { assert } from '../base/assert.ts';
 import { DurationHistogram } from '../base/metrics.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
-/**
- * Node.js counts whole milliseconds, so a timer can fire too early. This constant says how much too early it can fire.
- */
+/** Node.js counts whole milliseconds, so a timer can fire too early. This constant is the maximum error. */
 const earlyMsMax = 1;
 /** The clock adds `earlyMsMax` to delays of at least this length, so that their timers never fire too early. */
 const longDelayMs = 20;

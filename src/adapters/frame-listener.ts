@@ -310,8 +310,8 @@ class FrameStream implements AcceptedStream, Closable {
     // After this call, the socket sends the remaining frames and then closes this half of the connection.
     this.#socket.end(() => this.#destroyAfter(closeGraceMs));
     this.#destroyAfter(this.#parts.options.listenerLimits.closeFlushMsMax);
-    // The listener must read the remaining bytes. Otherwise, the system would reset the connection, and the client
-    // could lose responses.
+    // The listener must read the remaining bytes from the client. Otherwise, the system would reset the connection, and
+    // the client could lose responses.
     this.#socket.resume();
   }
 
@@ -423,7 +423,7 @@ class FrameStream implements AcceptedStream, Closable {
 
 /**
  * Returns an error message if the client uses HTTP or TLS instead of the Kafka protocol. `lengthBytes` contains the
- * first four bytes that the client has sent. In the Kafka protocol, these bytes are the length of the first message.
+ * first four bytes from the client. In the Kafka protocol, these bytes are the length of the first message.
  */
 function wrongPortText(lengthBytes: number): string | undefined {
   const first = Buffer.alloc(lengthPrefix.bytes);
@@ -439,7 +439,7 @@ function wrongPortText(lengthBytes: number): string | undefined {
 const noBytes: Buffer = Buffer.alloc(0);
 const frameMemoryMin = 64 * 1024;
 /**
- * Maximum ratio between the buffer size of an incomplete frame and the bytes that have arrived. Without this limit, a
+ * Limits the buffer of an incomplete frame to this multiple of the bytes that have arrived. Without this limit, a
  * client could send only the length of a large frame, and the listener would allocate memory for the whole frame.
  */
 const frameMemoryFactor = 4;
@@ -463,7 +463,10 @@ export class FrameReader {
     return this.#frameBytes;
   }
 
-  /** Adds received bytes. The caller must already have read all complete frames of the previous chunk with `next`. */
+  /**
+   * Adds received bytes. Before this call, the caller must call `next` until the previous chunk has no more complete
+   * frames.
+   */
   add(ownedChunk: Buffer): void {
     assert(this.#at === this.#chunk.length, 'a connection must deliver all complete frames before it reads more bytes');
     this.#chunk = ownedChunk;
@@ -496,7 +499,10 @@ export class FrameReader {
     return frame;
   }
 
-  /** Copies a small frame, because the handler of the frame would otherwise keep the whole chunk in memory. */
+  /**
+   * Copies a small frame out of its chunk. Without the copy, a reference to the frame would keep the whole chunk in
+   * memory.
+   */
   #ownFrame(piece: Buffer): Uint8Array {
     return 2 * piece.length >= this.#chunk.length ? piece : Buffer.from(piece);
   }

@@ -128,7 +128,8 @@ export class NodeCertificates {
       this.#certificate = certificate;
       eventLog.emit('info', 'uses changed certificates', { validUntil: certificate.validTo });
     } catch (fault) {
-      // Another program may still be writing the files. When the files change again, the node checks them again.
+      // The files may be invalid only because another program is still writing them. When the files change again, the
+      // node checks them again.
       this.#rejected = files;
       eventLog.emit('warn', 'the changed certificates are not valid, so the node keeps the old ones', { fault });
     }

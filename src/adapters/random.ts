@@ -20,8 +20,7 @@ export class NodeRandom implements Random {
       }),
     );
     if (bound <= nodeBoundMax) return randomInt(bound);
-    // If 2^53 is not a multiple of `bound`, the highest values would make small results more likely. The loop skips
-    // these values.
+    // The loop skips random values of `fairBelow` or more, because these values would make small results more likely.
     const fairBelow = twoTo53 - (twoTo53 % bound);
     for (;;) {
       const drawn = randomInt(2 ** 21) * twoTo32 + randomInt(twoTo32);

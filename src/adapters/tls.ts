@@ -174,8 +174,8 @@ export class TlsAcceptor {
 
   /**
    * Begins a handshake. If more than `begunMax` handshakes are waiting for the client's second message, the method
-   * closes the oldest connection. Without this limit, very many clients could send this message at the same time, and
-   * block the event loop.
+   * closes the oldest connection. Without this limit, very many clients could send their second message at the same
+   * time and block the event loop.
    */
   #begin(socket: Socket): void {
     this.#begun.add(socket);
@@ -302,8 +302,8 @@ export function hasLostCa(before: Uint8Array = noFile, after: Uint8Array = noFil
 const noFile = new Uint8Array(0);
 
 /**
- * Node.js puts a name in quotes if it contains special characters. So a DNS name with a comma cannot be mistaken for
- * two names.
+ * Node.js puts a name in quotes if it contains special characters. This pattern therefore never splits a DNS name with
+ * a comma into two names.
  */
 const alternativeName = /([\w ]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
 

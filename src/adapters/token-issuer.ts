@@ -1,6 +1,7 @@
 /**
  * Verifies JSON Web Tokens (RFC 7519) of one issuer. Every minute, the node reads the issuer's public keys (RFC 7517)
- * from a file or a URL. A login never causes a request to the issuer, so an attacker cannot overload the issuer.
+ * from a file or a URL. A login never causes a request to the issuer, so an attacker cannot overload the issuer with
+ * logins.
  */
 import { constants, createPublicKey, verify, type JsonWebKey, type KeyObject } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -124,7 +125,8 @@ export class TokenIssuer implements TokenVerifier {
     const { alg, kid, typ, crit } = objectIn(header);
     const algorithm = algorithms.get(alg);
     if (algorithm === undefined) return refused(`it has no signature with ${[...algorithms.keys()].join(', ')}`);
-    // The header `crit` lists extensions that the receiver of a token must support. The node supports no extensions.
+    // The header `crit` lists extensions that the receiver of a token must support. The node supports no extensions, so
+    // it rejects every token with this header.
     if (crit !== undefined || !tokenTypes.includes(typ))
       return refused('this node does not support its type, or one of its extensions');
     const candidates = Array.from(this.#keys).filter(
@@ -134,7 +136,8 @@ export class TokenIssuer implements TokenVerifier {
         (one.alg === undefined || one.alg === alg),
     );
     const [candidate] = candidates;
-    // The node never tries several keys for one token, because an attacker could overload the node with these attempts.
+    // The node never tries several keys for one token, because an attacker could overload the node with signature
+    // checks.
     if (candidate === undefined || candidates.length > 1)
       return refused('the issuer has no key, or several keys, with the key id and the algorithm of the token');
     const [keyId, { key }] = candidate;

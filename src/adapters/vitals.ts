@@ -1,7 +1,7 @@
 /**
  * Monitors the process and its machine, and configures the garbage collector. V8 counts received buffers as part of its
- * heap. With the default settings, V8 collects garbage twenty times per second in a busy broker. This takes as much CPU
- * time as the work of the broker itself.
+ * heap. With the default settings, V8 collects garbage twenty times per second in a busy broker. These collections take
+ * as much CPU time as the work of the broker itself.
  */
 import { statfs } from 'node:fs';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
@@ -12,7 +12,7 @@ import type { NodeClock } from './clock.ts';
 
 /**
  * V8 collects garbage when the heap has grown by this number of bytes. Nodes with small memory limits use a lower
- * value. In measurements, a larger value did not make a broker faster, and half of this value made it slightly slower.
+ * value. In measurements, a broker was no faster with more than 128 MiB, and slightly slower with 64 MiB.
  */
 const roomBytesMax = 128 * 1024 * 1024;
 

@@ -1,6 +1,6 @@
 /**
  * Assertions that stay enabled in production, and the error for failures that the code cannot handle. A failed
- * assertion stops the process, so client input must be validated before any assertion relies on it.
+ * assertion stops the process, so invalid input from a client must be rejected before it reaches an assertion.
  */
 
 export type Facts = Readonly<Record<string, unknown>>;

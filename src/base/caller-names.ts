@@ -55,7 +55,7 @@ const replaceForLibrary = replacer(entries.map(([name, { library }]) => [name, l
 
 /**
  * Replaces `odradek` in commands with `npx odradek`. In a project that uses the client library, the command `odradek`
- * is installed only in `node_modules`.
+ * is installed only in `node_modules`, so users need `npx` to run it.
  */
 export function withLibraryNames(text: string): string {
   return replaceProgramName(replaceForLibrary(text), 'npx odradek');

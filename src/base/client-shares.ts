@@ -19,9 +19,8 @@ export class ClientShares {
 
   /**
    * Returns true if the clients at an IP address may use more of the limit. `free` is the part of the limit that no
-   * client uses. An address can increase its share only while the share is smaller than `free`. One address can
-   * therefore use at most about half of the limit. The loopback address can use the whole limit, because all local
-   * clients have this address.
+   * client uses. An address gets more only while it uses less than `free`. One address can therefore use at most about
+   * half of the limit. The loopback address can use the whole limit, because all local clients have this address.
    */
   hasRoomForAddress(address: string, free: number): boolean {
     if (isLoopback({ host: address.replace(/^::ffff:/, ''), port: 0 })) return free > 0;

@@ -43,7 +43,8 @@ export function isEveryAddress({ host }: HostAndPort): boolean {
 }
 
 /**
- * Returns true for `localhost` and for loopback addresses. Any other host name may later resolve to a public address.
+ * Returns true for `localhost` and for loopback addresses. Other host names do not count as loopback, because they may
+ * later resolve to a public address.
  */
 export function isLoopback({ host }: HostAndPort): boolean {
   return host === 'localhost' || host === '::1' || /^127\.\d{1,3}\.\d{1,3}\.\d{1,3}$/.test(host);

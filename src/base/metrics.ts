@@ -1,6 +1,6 @@
 /**
- * Defines all metrics, and writes them in the text format of Prometheus. Each label has only a few possible values,
- * because Prometheus stores a separate time series for each combination of values.
+ * Defines all metrics, and writes them in the text format of Prometheus. Each label must have only a few possible
+ * values, because Prometheus stores a separate time series for each combination of values.
  */
 
 export type MetricType = 'counter' | 'gauge' | 'histogram';

@@ -1,6 +1,7 @@
 /**
  * An immutable map that is sorted by its keys. `edit` returns a draft of the next version. The draft copies only the
- * chunks that it changes. Keys are compared with `<`, so every node iterates in the same order.
+ * chunks that it changes. Keys are compared with `<`, which does not depend on the locale. Every node therefore
+ * iterates in the same order.
  */
 import { assert } from './assert.ts';
 import { countLeading } from './binary-search.ts';

@@ -11,8 +11,8 @@ export interface PeerMemoryLimits {
 }
 
 /**
- * A fraction of the listener's memory. If the total usage exceeds it, the limit per connection is divided by
- * `crowdedPart`.
+ * If all connections together use more than this fraction of the listener's memory, the limit per connection is divided
+ * by `crowdedPart`.
  */
 const crowdedFrom = 0.75;
 const crowdedPart = 16;

@@ -14,9 +14,9 @@ export class RateLimits {
   }
 
   /**
-   * Takes the tokens for one operation. The bucket needs `costMs` to regain these tokens. Returns the time until the
-   * bucket is full again. The result can exceed `rememberedMs`, but the bucket stores at most `rememberedMs`. This
-   * limits how long a large operation can delay later operations.
+   * Takes the tokens for one operation. `costMs` is the time in which the bucket regains these tokens. Returns the time
+   * until the bucket is full again. The result can exceed `rememberedMs`, but the bucket stores at most `rememberedMs`.
+   * This limits how long a large operation can delay later operations.
    */
   use(key: string, { costMs, nowMs, rememberedMs }: Readonly<Record<'costMs' | 'nowMs' | 'rememberedMs', number>>) {
     const usedMs = this.usedMs(key, nowMs) + costMs;
@@ -26,8 +26,9 @@ export class RateLimits {
   }
 
   /**
-   * Removes the full buckets. If no bucket is full, the method removes the fuller half of the buckets. The emptier
-   * buckets stay. Otherwise, a client could reset its own bucket by using many other keys.
+   * Removes the full buckets. If no bucket is full, the method removes half of the buckets, beginning with the fullest.
+   * A removed bucket counts as full, so the emptier buckets must stay. Otherwise, a client could refill its own bucket
+   * by using many other keys.
    */
   #makeRoom(nowMs: number): void {
     for (const [key, usedUntilMs] of this.#usedUntilMs) if (usedUntilMs <= nowMs) this.#usedUntilMs.delete(key);

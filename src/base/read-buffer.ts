@@ -1,6 +1,6 @@
 /**
- * Reusable memory for reads. Node.js runs a full garbage collection after every few dozen megabytes of new buffers.
- * Without reuse, a reader of a whole log would spend most of its time on garbage collection.
+ * Reusable memory for reads. Node.js runs a full garbage collection whenever a few dozen megabytes of buffers have been
+ * allocated. Without reuse, a reader of a whole log would spend most of its time on garbage collection.
  */
 import { assert } from './assert.ts';
 
@@ -18,8 +18,8 @@ export class ReadBuffer {
    * Returns memory for a read at `position` in a file. The next read overwrites the result of the previous read.
    *
    * Many processors copy five times slower if the source and the destination have the same offset within a memory page
-   * (4K aliasing). The source is the page cache, so `position` determines the source offset. The method shifts the
-   * returned memory by half a page from that offset.
+   * (4K aliasing). The source is the page cache, so `position` determines the source offset. The method chooses a
+   * destination offset that differs from the source offset by half a page.
    */
   borrow(length: number, position: number): Uint8Array {
     if (length > retainedBytesMax) return new Uint8Array(length);

@@ -96,8 +96,8 @@ interface LimiterClock {
 const pauseFactor = 4;
 
 /**
- * Runs one long computation at a time, with pauses, because a computation blocks the event loop of the process. Owners take
- * turns.
+ * Runs one long computation at a time. A computation blocks the event loop, so the limiter pauses between computations
+ * to let other work run. Owners take turns.
  */
 export class ComputationLimiter {
   readonly #clock: LimiterClock;

@@ -30,7 +30,7 @@ const endsMax = 1000;
  *
  * Each verification has a number. When a transaction ends, the number for new verifications increases. By comparing the
  * numbers, the broker can tell whether a transaction has ended since a verification began. The broker stores nothing
- * for a running verification, so a client with many producers cannot use up the memory for verifications.
+ * for a running verification, so even a client with many producers cannot fill the memory with verifications.
  */
 export class TransactionVerifications<Key> {
   /**

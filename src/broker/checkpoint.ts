@@ -1,7 +1,7 @@
 /**
  * Files that a broker writes for its next start: the high watermarks, a marker file after a clean shutdown, and the
- * boot id of the machine. With the boot id, the broker detects whether the machine has rebooted. If a file is damaged,
- * the broker ignores the file and needs more time to start.
+ * boot id of the machine. With the boot id, the broker detects whether the machine has rebooted. The broker ignores a
+ * damaged file, but its start is slower without the file.
  */
 import { parseOffset, type Offset } from '../base/positions.ts';
 import type { Disk } from '../ports/disk.ts';

@@ -44,8 +44,8 @@ const reportRetryMs = 500;
 const failureReportsMax = 2;
 
 /**
- * Sends the requests of many replicas in one command. For example, if another broker fails, this broker removes the
- * failed broker from the in-sync replicas of many partitions at the same time.
+ * Sends the requests of many replicas in one command. Many requests can occur at the same time. For example, a failed
+ * broker must be removed from the in-sync replicas of many partitions.
  */
 export class BatchingControllerClient implements ControllerClient {
   readonly #options: BatchingControllerClientOptions;

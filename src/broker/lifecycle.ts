@@ -18,8 +18,8 @@ export interface BrokerTiming {
 }
 
 /**
- * Returns true if a later attempt to register can succeed. This is the case if an earlier process with the same broker
- * id still has a session.
+ * Returns true if a later attempt to register can succeed. This is the case if the only obstacle is the session of an
+ * earlier process with the same broker id.
  */
 export function isTemporaryRefusal(refusal: MetadataRefusal): boolean {
   return refusal.type === 'broker-id-in-use';
@@ -111,8 +111,9 @@ const leavingHeartbeatMsMax = 1_000;
  * be late or lost, or come from an earlier controller. The broker serves clients only while the metadata contains its
  * registration. The process stops when the metadata contains another process with the same broker id.
  *
- * Each heartbeat contains the metadata revision of the broker. The controller activates the broker when this revision
- * includes the registration. At that revision, the broker knows that its earlier leaderships have ended.
+ * Each heartbeat contains the metadata revision of the broker. The controller activates the broker only when the broker
+ * has received the revision with its own registration. From that revision, the broker learns that its earlier
+ * leaderships have ended.
  */
 export class BrokerLifecycle implements StateMachine<BrokerLifecycleEvent, BrokerLifecycleEffect> {
   readonly #options: BrokerLifecycleOptions;
@@ -274,7 +275,8 @@ export class BrokerLifecycle implements StateMachine<BrokerLifecycleEvent, Broke
       phase.isRequestPending = true;
       assert(this.#registration !== undefined, 'only a registered broker may transfer leaderships');
       const { brokerEpoch } = this.#registration;
-      // Clients know the incarnation, but cannot use a colon in their request ids.
+      // Clients know the incarnation, so they could guess this request id. They cannot use the id, because the API
+      // rejects request ids with a colon.
       const requestId = `${this.#options.incarnation}:hand-over`;
       this.#effects.push({ type: 'transfer-leaderships', requestId, brokerEpoch });
     }

@@ -131,8 +131,8 @@ export function catchUpBytesPerSecond(
 }
 
 export function logSettings(image: MetadataImage, key: TopicIdPartition): LogSettings {
-  // Records can be compacted only after their segment is closed, so the segment is closed after half of the maximum
-  // compaction lag.
+  // Records can be compacted only after their segment is closed. To leave time for compaction, the log closes a segment
+  // after half of the maximum compaction lag.
   const compaction = compactionPolicyOf(image, key);
   const waitMsMax = (compaction?.lagMsMax ?? Infinity) / 2;
   return {
@@ -176,7 +176,7 @@ export function compactionPolicyOf(image: MetadataImage, key: TopicIdPartition):
 
 /**
  * If all replicas lose power at the same time, at most this number of bytes is lost. With a larger limit, each flush
- * would delay other requests. A limit of 32 MiB caused delays of 250 ms.
+ * would take longer and delay other requests. A limit of 32 MiB caused delays of 250 ms.
  */
 const replicatedFlushBytes = 4 * 1024 * 1024;
 

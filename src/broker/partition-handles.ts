@@ -55,7 +55,7 @@ export interface ProduceArguments extends RequestTerms {
    * delete the records of an open transaction.
    */
   readonly usesDiskReserve?: boolean | undefined;
-  /** If the batch is a marker, this is the first offset of the transaction that the marker must end. */
+  /** For a transaction marker: the marker must end the transaction that starts at this offset. */
   readonly transactionStart?: Offset | undefined;
   /** If this field is set, the leader writes the batch only if the log end offset equals this value. */
   readonly expectedEndOffset?: Offset | undefined;

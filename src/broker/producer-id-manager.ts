@@ -27,9 +27,10 @@ export interface ProducerIdManagerOptions {
 
 const requestWaitMs = 5000;
 /**
- * The broker replaces its block of ids when the controller has allocated more than this number of newer ids. Ids from
- * an old block can be too low: after a partition has evicted a producer from its full producer table, it rejects new
- * producers with lower ids. This constant is half the size of the producer table.
+ * The broker replaces its block of ids when the controller has allocated more than this number of newer ids. The ids of
+ * an old block can be too low. When the producer table of a partition is full, the partition evicts a producer. After
+ * that, the partition rejects new producers whose ids are lower than the evicted id. This constant is half the size of
+ * the producer table.
  */
 const newerIdsMax = 5_000;
 

@@ -48,8 +48,9 @@ function logRecovery(eventLog: EventLog, { key, log: { report, logEndOffset } }:
 }
 
 /**
- * Maximum number of partitions for which the broker keeps messages until the replica is open. Some replicas may never
- * open. Above this limit, the broker therefore drops the messages of the partition that has waited longest.
+ * Maximum number of partitions for which the broker keeps messages until the replica is open. The limit is needed
+ * because some replicas may never open. Above the limit, the broker drops the messages of the partition that has waited
+ * longest.
  */
 const partitionsMax = 10_000;
 
@@ -314,8 +315,8 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
   }
 
   /**
-   * Reports the closed log if this broker leads the partition. The controller may have elected this broker before the
-   * controller knew that the log was closed.
+   * If this broker leads a partition whose log is closed, the method reports the replica to the controller as failed.
+   * The controller may have elected this broker before the controller knew that the log was closed.
    */
   #resignClosedLog({ key }: HostedReplica): void {
     const { quorum, brokerId, controller } = this.#options;
@@ -423,8 +424,8 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
   }
 
   /**
-   * A broken disk may have lost unflushed records even if the machine did not reboot, so the next start must not trust
-   * the boot id.
+   * Deletes the saved boot id and stops the broker. With an unchanged boot id, the next start would assume that no
+   * unflushed records were lost. But a broken disk can lose records without a reboot.
    */
   #failBroker(fault: unknown): void {
     const giveUp = (): void => this.#options.onFatal(fault);

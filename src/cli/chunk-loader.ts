@@ -83,8 +83,8 @@ function readBorrowed(path: string): Buffer {
 }
 
 /**
- * Returns the compiled code from a file. Returns undefined if the checksum of the file is wrong, because V8 would run
- * damaged code without an error.
+ * Returns the compiled code from a file. Returns undefined if the checksum of the file is wrong, because V8 itself does
+ * not detect damaged code and would run it.
  */
 function readCompiled(name: string): Buffer | undefined {
   try {
@@ -98,8 +98,8 @@ function readCompiled(name: string): Buffer | undefined {
 
 /**
  * V8 stores its flags in the compiled code, and a process with different flags cannot use this code. A running node
- * changes only the flag `--heap-growing-percent`, so this function resets that flag. `adapters/vitals.ts` sets the flag
- * again within a second.
+ * changes only the flag `--heap-growing-percent`, so this function resets that flag before the code is saved.
+ * `adapters/vitals.ts` sets the flag again within a second.
  */
 function restoreFlags(): void {
   setFlagsFromString('--heap-growing-percent=0');

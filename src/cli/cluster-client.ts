@@ -164,8 +164,8 @@ export function failureOf({ code, message, facts, mayHaveHappened }: OdradekErro
   // message does not contain its name.
   const { option: _option, ...shownFacts } = facts;
   const { endpoint, method, reason: why } = facts;
-  // The client calls `LogService` only after a node has sent the cluster metadata. So even if this call gets no answer,
-  // the other nodes may still work.
+  // A failed call of `LogService` does not mean that the whole cluster is unreachable. The client makes this call only
+  // after a node has sent the cluster metadata.
   const isLeaderCall = String(method).startsWith('odradek.v1.LogService/');
   if (code === 'cannot-connect' && typeof why === 'string' && !isLeaderCall) return unreachable(why, options);
   if (code === 'unsupported-method')

@@ -51,8 +51,8 @@ function failureOf(error: unknown, command: string, words: readonly string[]): C
   if (error instanceof CliError) return error.failure;
   if (!(error instanceof CommanderError)) return undefined;
   const message = error.message.replace(/^error: /, '').replaceAll('\n', ' ');
-  // Commander suggests a similar option, but `odradek server` has settings instead of options. This code therefore
-  // removes the suggestion from the message.
+  // For an unknown option, Commander suggests a similar option. But a user of `odradek server` probably means a
+  // setting, so this code replaces the suggestion with a hint about `--set`.
   if (command === 'odradek server' && error.code === 'commander.unknownOption')
     return {
       exit: 'usage',

@@ -772,7 +772,7 @@ function addToolCommands(root: Command, terminal: Terminal): void {
     .option('-d, --data <json>', 'Request as JSON', '{}')
     .option('--example', 'Print an example request with all fields instead of calling the method')
     .action(async (method: string | undefined, { data, example = false }: RpcOptions, command: Command) => {
-      // `rpc.ts` loads the descriptors of all messages, so other commands do not load this file.
+      // Only this command imports `rpc.ts`, because that file loads the descriptors of all messages.
       const { callMethod, listMethods, printExample } = await import('./tools/rpc.ts');
       if (method === undefined) return listMethods({ terminal, options: outputOf(command) });
       if (example) return printExample({ terminal, options: outputOf(command) }, method);

@@ -68,7 +68,7 @@ export function readCommonOptions(written: WrittenOptions): CommonOptions {
     isClusterNamed: named !== undefined,
     output,
     timeoutMs: readTimeout(written.timeout ?? '5s'),
-    // This timeout is longer than a leader election takes, even on a busy machine.
+    // A leader election takes less than the default of one minute, even on a busy machine.
     progressTimeoutMs: readTimeout(written.timeout ?? '1m'),
   };
 }

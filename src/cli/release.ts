@@ -1,6 +1,6 @@
 /**
- * The version of this release, and `odradek version`. This file imports few modules, because scripts call
- * `odradek version` often.
+ * The version of this release, and `odradek version`. Scripts call `odradek version` often, so this file imports few
+ * modules to keep the command fast.
  */
 import { readFileSync } from 'node:fs';
 import type { OutputOptions } from './options.ts';

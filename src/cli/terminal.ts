@@ -31,7 +31,7 @@ export async function* pipedLines(chunks: AsyncIterable<Buffer>): AsyncGenerator
 function linesOf(bytes: Buffer): readonly (string | Buffer)[] {
   const text = textOf(bytes);
   if (text !== undefined) return text.split('\n').map(withoutReturn);
-  // latin1 converts each byte to one character, so the lines can be converted back to bytes.
+  // latin1 converts each byte to one character, so the lines can be converted back to the same bytes.
   const lines = bytes.toString('latin1').split('\n').map(withoutReturn);
   return lines.map((line) => {
     const lineBytes = Buffer.from(line, 'latin1');
@@ -54,7 +54,10 @@ export interface ProgramLocation {
   readonly searchPath: string;
 }
 
-/** npm adds this folder to the PATH of its child processes, but not to the PATH of the user's shell. */
+/**
+ * `findProgramName` ignores this folder in the PATH. npm adds the folder for its child processes, but the user's shell
+ * does not search it.
+ */
 const npmFolder = join('node_modules', '.bin');
 
 /**
@@ -215,7 +218,7 @@ function lineReader(): Pick<Terminal, 'readLine' | 'readLines'> {
     if (batches === undefined) {
       const { createInterface } = await import('node:readline');
       const reader = createInterface({ input: process.stdin, output: process.stderr, terminal: true });
-      // The next output must not continue the line of the prompt.
+      // The line feed makes the next output start on a new line, not after the prompt.
       reader.on('close', () => process.stderr.write('\n'));
       // `createInterface` switches the terminal to raw mode, in which ctrl-C sends no signal to the process.
       reader.on('SIGINT', () => {

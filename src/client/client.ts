@@ -183,8 +183,8 @@ export class OdradekClient implements AsyncDisposable {
 }
 
 /**
- * Creates an error without the property `cause`. If the program does not catch this error, Node.js prints only a few
- * lines.
+ * Creates an error without the property `cause`, so that Node.js prints only a few lines if the program does not catch
+ * the error.
  */
 function connectError(problem: unknown, brokers: readonly string[]): unknown {
   if (!(problem instanceof OdradekError) || problem.code !== 'cannot-connect') return problem;

@@ -66,8 +66,8 @@ interface RepeatedCall<Value> {
 export const attemptMsMax = 5_000;
 /**
  * If a node reports that the quorum has no leader, the client requests the latest metadata from the other nodes. This
- * is the timeout for each of these requests. The timeout is short, because the requests may all fail, and the client
- * still needs time to read outdated metadata.
+ * is the timeout for each of these requests. The timeout is short: if all requests fail, the client must still have
+ * time to read the outdated metadata instead.
  */
 const otherNodeMsMax = 500;
 
@@ -181,8 +181,8 @@ export class ClusterCalls {
       const { problem } = result;
       isUnknown ||= problem.mayHaveHappened;
       hasAnswer ||= problem.code !== 'cannot-connect';
-      // A connection error does not replace an error from a running node, because the node's error explains the outage
-      // better.
+      // If a running node has returned an error, the method keeps that error instead of a later connection error. The
+      // node's error explains the outage better.
       if (latest === undefined || hasNodeAnswered(problem) || !hasNodeAnswered(latest))
         // An earlier attempt of the call may still take effect, even if the last attempt was rejected.
         latest = isUnknown && !problem.mayHaveHappened ? unknownOutcome(problem) : problem;

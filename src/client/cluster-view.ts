@@ -45,7 +45,7 @@ class KnownMetadata {
     for (const topicId of removedTopicIds) {
       const name = this.topics.get(topicId)?.name;
       this.topics.delete(topicId);
-      // If a new topic already has the name of the deleted topic, the name must stay in the map.
+      // A new topic may already use the name of the deleted topic. In that case, the name must stay in the map.
       if (name !== undefined && this.topicIds.get(name) === topicId) this.topicIds.delete(name);
     }
     for (const topic of topics) {
@@ -126,7 +126,7 @@ export class ClusterView {
   }
 
   onReply({ brokers, topics, revision }: Pick<GetMetadataResponse, 'brokers' | 'topics' | 'revision'>): void {
-    // A delayed reply with an old revision would restore deleted topics.
+    // The client ignores a delayed reply with an old revision, because that reply could bring back deleted topics.
     if (revision <= this.#revision) return;
     const removedTopicIds = topics.flatMap((topic) => {
       const before = this.#known.topicIds.get(topic.name);

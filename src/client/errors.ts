@@ -75,8 +75,8 @@ export class OdradekError extends Error {
     const { action: actionOfCode } =
       code in clientErrorCodes ? clientErrorCodes[code as ClientErrorName] : errorCodes[code as ErrorName];
     const action = own ?? actionOfCode;
-    // If the call may have taken effect, the program must first find out the outcome, so the action is
-    // `resolve-outcome`. Calls that certainly had no effect never get this action.
+    // If the call may have taken effect, the action is `resolve-outcome`: the program must first find out the outcome.
+    // Calls that certainly had no effect never get this action.
     if (mayHaveHappened) this.action = 'resolve-outcome';
     else this.action = action === 'resolve-outcome' ? 'retry-same' : action;
     this.mayHaveHappened = mayHaveHappened;
@@ -131,8 +131,8 @@ export interface FailedCall {
 
 /**
  * Error codes for statuses without error details. The gRPC library creates such a status itself, or receives it from a
- * server that is not an Odradek node. An Odradek node sends a status without details only when it ends a call whose
- * login is no longer valid.
+ * server that is not an Odradek node. An Odradek node omits the details in only one case: when it ends a call because
+ * the login is no longer valid.
  */
 const codesOfStatus: Partial<Record<StatusName, OdradekErrorCode>> = {
   unavailable: 'cannot-connect',
@@ -154,8 +154,8 @@ export function errorOfStatus(status: Status, { method, endpoint, isChange }: Fa
     const mayHaveHappened = isChange && errorCodes[code].action === 'resolve-outcome';
     return new OdradekError({
       code,
-      // All nodes learn of a new topic within a few milliseconds. So an unknown topic probably does not exist, and a
-      // retry would fail as well.
+      // All nodes learn of a new topic within a few milliseconds. So if one node does not know a topic, the topic
+      // probably does not exist. A retry would fail as well.
       action: code === 'unknown-topic' ? 'fix-request' : undefined,
       message: withLibraryNames(status.message),
       mayHaveHappened,

@@ -30,7 +30,7 @@ interface MetadataWatcherContext extends ClusterCallsContext {
 }
 
 interface TopicLookup {
-  /** Id of the topic. If the client knows the topic name but with a different id, it requests the latest metadata. */
+  /** Id of the topic. If the client has a different id for this topic name, it requests the latest metadata. */
   readonly topicId?: TopicId;
   /** If true, the cluster creates a missing topic. Only producers and transactions set this option. */
   readonly createMissing?: boolean;
@@ -157,7 +157,7 @@ export class MetadataWatcher {
 
   /** Logs only one warning for each partition, even if several calls wait for its leader. */
   #reportLeaderless(place: PartitionRef): void {
-    // If no node of the cluster answers, the client has already reported this outage.
+    // An outage of the whole cluster needs no warning here, because the client has already reported it.
     if (this.#isOutage || this.#reportedLeaderless.has(partitionKey(place))) return;
     this.#reportedLeaderless.add(partitionKey(place));
     const topic = this.view.findTopicById(place.topicId)?.name;

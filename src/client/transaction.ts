@@ -64,8 +64,8 @@ class CollectedTransaction {
   /**
    * The transaction fails with the error `end-offset-conflict` if `offset` is not the end offset of the partition. For
    * example, another program may have written to the partition. The transaction must contain a record for this
-   * partition. Aborted records also increase the end offset. So if the cluster aborts the transaction and the client
-   * retries it, the retry can fail with `end-offset-conflict`.
+   * partition. Aborted records also increase the end offset. So after the cluster has aborted the transaction, the
+   * client's retry can fail with `end-offset-conflict`.
    */
   expectEnd({ topic, partition }: PartitionName, offset: number): void {
     this.#checkOpen();
@@ -179,7 +179,7 @@ export class TransactionSender implements ClientMember {
       }
   }
 
-  /** Sends a request, and repeats it until its outcome is known. */
+  /** Sends a request, and repeats it until the client knows the outcome. */
   async #send(content: Pick<TransactRequest, 'batches' | 'offsets'>, time: Deadline): Promise<void> {
     this.#requestNumber += 1;
     const request = { transactionalId: this.#transactionalId, requestNumber: this.#requestNumber, ...content };

@@ -24,7 +24,10 @@ export function call<Response>(method: string, request: object = {}, signal?: Ab
   return callWith(method, request, { signal });
 }
 
-/** Like `call`, but sends the page's time limit to the node. Without a time limit, the node waits at most 9 s. */
+/**
+ * Like `call`, but sends the page's timeout to the node. If a request has no timeout, the node delays its response by
+ * at most 9 s.
+ */
 export function callDelayed<Response>(method: string, request: object, signal: AbortSignal): Promise<Response> {
   return callWith(method, request, { signal, headers: { 'connect-timeout-ms': `${responseMsMax}` } });
 }

@@ -108,8 +108,8 @@ function optionsOf({ names, format, scaleEndMin }: PlotOptions, width: number): 
         label: name,
         stroke: colour(colours[at] ?? '--text'),
         width: 1.5,
-        // No line can be drawn for an isolated value, so it needs a point. uPlot shows the points only while the chart
-        // has few values.
+        // A line needs two values, so a single value is visible only as a point. uPlot shows the points only while the
+        // chart has few values.
         points: { size: 4, fill: colour(colours[at] ?? '--text') },
       })),
     ],

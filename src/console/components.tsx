@@ -224,9 +224,9 @@ interface InputProps {
 }
 
 export function InputField({ label, help, value, onChange, ...input }: InputProps): JSX.Element {
-  // This state keeps the text that the user has typed, because the page can be rendered again while the user types.
+  // The page can be rendered again while the user types. Without this state, `value` would replace the typed text.
   const [typed, setTyped] = useState<string>();
-  // The types of Preact have a different list of attributes for each type of input.
+  // The type is `object`, because Preact declares different attributes for each kind of `input` element.
   const attributes: object = value === undefined ? input : { ...input, value: typed ?? value };
   return (
     <Field label={label} {...(help === undefined ? {} : { help })}>

@@ -121,8 +121,8 @@ function idlePauseMsOf(pauseMs: number): number {
 }
 
 /**
- * Calls `load`, and calls it again at an interval while the tab is visible. A hidden tab sends no requests. If the user
- * expects the newest data, for example after an action, `load` gets false for `isRepeated`.
+ * Calls `load`, and calls it again at an interval while the tab is visible. A hidden tab sends no requests. The
+ * argument `isRepeated` of `load` is false if the user expects the newest data, for example after an action.
  */
 export function useLoaded<Value>(
   load: (signal: AbortSignal, isRepeated: boolean) => Promise<Value>,

@@ -30,8 +30,8 @@ const pages = {
 } as const;
 
 /**
- * Pages that show the state of the brokers keep the health request open until the metadata changes. Other pages send
- * short requests, because a browser can send only a few HTTP/1.1 requests to a node at the same time.
+ * Pages that show the state of the brokers keep the health request open until the metadata changes. On other pages, the
+ * health request returns at once, because a browser can send only a few HTTP/1.1 requests to a node at the same time.
  */
 const healthOptions = {
   withBrokers: { everyMs: 250, isDelayed: true },
@@ -140,7 +140,7 @@ function CurrentPage({ address: { path } }: { readonly address: PageAddress }): 
 }
 
 function skipToMain(event: Event): void {
-  // The part of the URL after `#` selects a page, so the browser cannot follow this link.
+  // The browser must not follow this link, because the console would read the part after `#` as the address of a page.
   event.preventDefault();
   document.querySelector<HTMLElement>('main')?.focus();
 }

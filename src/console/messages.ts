@@ -194,8 +194,8 @@ interface MergeOptions {
 }
 
 /**
- * Sorts messages by time. If a partition is only partly loaded, the list ends at its last loaded message. The list also
- * omits later messages of the other partitions, to avoid gaps.
+ * Sorts messages by time. If a partition is only partly loaded, the list ends at the last loaded message of that
+ * partition. The list also omits later messages of the other partitions, to avoid gaps.
  */
 export function mergePartitions(messages: readonly Message[], { countEach, isNewest }: MergeOptions): MergedMessages {
   const direction = isNewest ? -1 : 1;

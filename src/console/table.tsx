@@ -40,7 +40,8 @@ export function Table<Row>({ label, rows, keyOf, whenEmpty, detailsOf, ...option
   const hasRoomForAll = useMedia(`(min-width: ${widthOf(options.columns) + pageMarginsRem}rem)`);
   const hasRoomForRequired = useMedia(`(min-width: ${widthOf(required) + pageMarginsRem}rem)`);
   const isLong = rows.length > fullyRenderedMax && detailsOf === undefined;
-  // The rows of a long table must have the same height, so a long table scrolls sideways in a narrow window.
+  // The rows of a long table must have the same height, so their cells cannot be stacked. In a narrow window, a long
+  // table scrolls sideways instead.
   const layout = isLong ? 'long' : hasRoomForRequired ? '' : 'cards';
   const columns = hasRoomForAll || layout === 'cards' ? options.columns : required;
   const widthMin = widthOf(columns);

@@ -102,14 +102,15 @@ export const assignBalanced: Assignor = (assignees) => assignEvenly(assignees).b
  */
 export const assignByRack: Assignor = (assignees) => {
   const builder = assignEvenly(assignees);
-  // After a swap of two partitions, another move may improve the balance.
+  // A swap can make a better balance possible, so `balance` runs again.
   while (preferNearReplicas(builder)) while (balance(builder));
   return builder.build();
 };
 
 /**
  * Moves partitions to members that have a replica of the partition in their own rack. Returns false if no partition has
- * moved. After every move, more partitions have a replica in their owner's rack. So the caller's loop always ends.
+ * moved. Every move increases the number of partitions with a replica in their owner's rack. This number is limited, so
+ * the caller's loop always ends.
  */
 function preferNearReplicas(builder: AssignmentBuilder): boolean {
   let hasMoved = false;
@@ -159,8 +160,8 @@ function balance(builder: AssignmentBuilder): boolean {
 
 /**
  * Gives a partition to a member that has a replica of the partition in its own rack. If this member has at least as
- * many partitions as the current owner, the two members swap partitions. If the other partition has a replica in this
- * member's rack, it must also have one in the rack of its new owner.
+ * many partitions as the current owner, the two members swap partitions. The partition that the member gives away must
+ * not change from an owner with a replica in its rack to an owner without one.
  */
 function moveToNearReplica(
   builder: AssignmentBuilder,

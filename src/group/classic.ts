@@ -296,7 +296,8 @@ export class ClassicGroups {
     if (this.isRebalancing(groupId) || classic.phase !== 'stable' || !keepsProtocol)
       return this.#addJoin(callId, newMemberId, command, context);
     const generation = generationFor(next, newMemberId);
-    // A client without KIP-814 must not learn that it is the leader, because it would compute a new assignment.
+    // A client without KIP-814 computes a new assignment whenever it is the leader. To prevent that, the answer names
+    // the previous member id as the leader.
     const isHidden = leader === newMemberId && !canSkipAssignment;
     const answer = isHidden ? { ...generation, leader: previousId, members: [] } : generation;
     return this.#answer({ callId, groupId, memberId: newMemberId }, ok(answer));

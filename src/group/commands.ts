@@ -92,8 +92,8 @@ export interface JoinClassic extends Omit<ClassicMember, 'ownedAssignment'> {
   readonly memberId: MemberId | undefined;
   readonly newMemberId: MemberId;
   /**
-   * If true, a member without an id first gets only a member id, and joins the group with a second request. A lost
-   * response therefore does not leave an unused member in the group.
+   * If true, a member without an id first gets only a member id, and joins the group with a second request. So if the
+   * first response is lost, the group does not contain an unused member.
    */
   readonly joinsWithId: boolean;
   /** False if the client always computes a new assignment when it is the leader. */
@@ -212,7 +212,8 @@ export interface ResetOffsets {
 }
 
 /**
- * `not-owned` means that the member does not own the partition, or that the commit's epoch is older than the ownership.
+ * `not-owned` means that the member does not own the partition, or that the member got the partition in a later epoch
+ * than the epoch of the commit.
  */
 export type CommitOutcome = 'committed' | 'not-owned';
 
@@ -334,7 +335,10 @@ export function limitReached(limits: GroupLimits, limit: keyof GroupLimits): Gro
   return { type: 'limit-reached', limit, max: limits[limit] };
 }
 
-/** Returns an error if the state has reached the limit. The last accepted request can exceed the limit. */
+/**
+ * Returns an error if the state has reached the limit. The check ignores the size of the request, so the last accepted
+ * request can make the state larger than the limit.
+ */
 export function checkStateSize(
   { sizeBytes }: { readonly sizeBytes: number },
   limits: GroupLimits,

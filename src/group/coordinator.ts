@@ -95,8 +95,8 @@ function repairPartialWrites(edit: GroupEdit, wallMs: number): void {
 }
 
 /**
- * G2: if two members own the same partition, the later owner (by epoch) loses it. That member does not know yet that it
- * owns the partition.
+ * G2: if two members own the same partition, the later owner (by epoch) loses it. This is safe, because the later owner
+ * does not know yet that it owns the partition.
  */
 function repairOwners(edit: GroupEdit, { groupId, members }: Group): void {
   const firstEpochs = new Map<string, number>();
@@ -308,7 +308,7 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
     if (group === undefined) return refused({ type: 'group-not-found', groupId });
     const { classic } = group.state ?? {};
     // Clients must see the phase `preparing` during every rebalance. But the coordinator stores this phase only if a
-    // member has left the group.
+    // member has left the group. So this code sets the phase in the answer.
     const isPreparing = classic !== undefined && classic.members.size > 0 && this.#classic.isRebalancing(groupId);
     const state =
       isPreparing && group.state
@@ -405,8 +405,8 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
   }
 
   /**
-   * G10: a response extends the member's session. The session now ends one session timeout after the heartbeat arrived.
-   * The next coordinator must be able to compute the end of this session from the log.
+   * G10: a response extends the member's session. The extended session ends one session timeout after the arrival of
+   * the heartbeat. The next coordinator must be able to compute the end of this session from the log.
    */
   #answerMember(
     callId: number,
@@ -459,8 +459,8 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
     if (this.#hasOldTargets) this.#rebalanceForTopics(moment);
     this.#expireMembers(moment);
     this.#answerClassic(this.#classic.tick(this.#classicContextAt(moment)), moment);
-    // The coordinator deletes no offsets right after it starts, because this broker may not have learned of a new topic
-    // yet.
+    // The coordinator deletes no offsets right after it starts. This broker may not know a new topic yet, and would
+    // treat that topic as deleted.
     this.#offsetsExpiredMs ??= nowMs;
     if (nowMs - this.#offsetsExpiredMs < offsetExpiryIntervalMs) return;
     this.#offsetsExpiredMs = nowMs;

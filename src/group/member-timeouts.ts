@@ -1,7 +1,7 @@
 /**
- * Liveness of group members: their last heartbeats and their deadlines to revoke partitions. A new coordinator
- * continues to count from the idle times in the log. If an idle time is not known exactly, the coordinator uses a lower
- * estimate. So no member loses its partitions too early (G2, G10).
+ * Liveness of group members: their last heartbeats and their deadlines to revoke partitions. A new coordinator reads
+ * the idle times of the members from the log, and continues to count from these values. If an idle time is not known
+ * exactly, the coordinator uses a lower estimate. So no member loses its partitions too early (G2, G10).
  */
 import type { GroupId, MemberId } from '../base/ids.ts';
 import type { CoordinatorLease, MemberIdleTime, MemberState } from './records.ts';
@@ -28,8 +28,8 @@ export function memberKey({ groupId, memberId }: MemberRef): string {
 }
 
 /**
- * Converts the idle times in a lease to times on the clock of this broker. The previous coordinator's last lease
- * arrived here at `leaseSeenMs`. Its last write arrived at `lastWriteSeenMs`.
+ * Converts the idle times in a lease to times on the clock of this broker. This broker received the previous
+ * coordinator's last lease at `leaseSeenMs`, and that coordinator's last write at `lastWriteSeenMs`.
  */
 export function previousHeartbeats(
   { leaseMs, idleMembers }: CoordinatorLease,
@@ -76,7 +76,10 @@ export class MemberLiveness {
   readonly #previous: PreviousHeartbeats | undefined;
   readonly #timers = new Map<string, MemberTimers>();
   #tickedMs: number | undefined;
-  /** Until this time, the previous coordinator may still answer heartbeats, without this coordinator's knowledge. */
+  /**
+   * Until this time, the previous coordinator may still answer heartbeats. This coordinator does not see those
+   * heartbeats.
+   */
   #incompleteUntilMs = -Infinity;
 
   constructor(previous: PreviousHeartbeats | undefined) {
@@ -187,8 +190,8 @@ export class IdleMembers {
   #beingWritten: ReadonlySet<string> | undefined;
 
   /**
-   * Replaces the list of idle members. Returns true if the log does not list all these members as idle yet. In that
-   * case, the coordinator must write a new lease.
+   * Replaces the list of idle members. Returns true if at least one of these members is not yet listed as idle in the
+   * log. In that case, the coordinator must write a new lease.
    */
   replace(idleMembers: readonly IdleMember[]): boolean {
     const longest =

@@ -95,7 +95,8 @@ function commitOfClassicMember(
   const problem = findClassicProblem(state, { memberId, instanceId, generation });
   if (problem !== undefined) return refused(problem);
   if (state?.classic?.phase === 'completing') return refused({ type: 'rebalance-in-progress' });
-  // The coordinator does not check which partitions a classic member owns, so the member can name any partition.
+  // The coordinator does not check which partitions a classic member owns, so the member could name a partition that
+  // does not exist.
   if (hasUnknownPartition === true) return refused({ type: 'unknown-partition' });
   return ok({ type: 'committed', outcomes: offsets.map((offset) => store(offset, undefined)) });
 }

@@ -44,7 +44,8 @@ export function rebalanceIfNeeded(edit: GroupEdit, groupId: GroupId, context: Re
 
 function computeTargets({ state, members }: Group, { topics }: RebalanceContext): ReadonlyMap<MemberId, PartitionSet> {
   const assignor = assignors[state?.assignor ?? 'balanced'];
-  // Most members have the same subscription, and a pattern must be compared with every topic name.
+  // Caches the topics of each subscription. Most members have the same subscription, and comparing a pattern with every
+  // topic name is slow.
   const matches = new Map<string, readonly TopicInfo[]>();
   return assignor(
     Array.from(members, ([memberId, { instanceId, rack, target, topics: subscription }]) => {
@@ -76,7 +77,7 @@ function startEpoch(
 
 /**
  * Removes the revoked partitions from the member. `reported` contains all partitions that the member still processes.
- * This list must come from the same epoch as the coordinator's request to revoke.
+ * The member must have sent this list in the epoch in which the coordinator requested the revocation.
  */
 export function acknowledgeRevocation(
   edit: GroupEdit,

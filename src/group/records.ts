@@ -11,8 +11,8 @@ import type { PartitionSet } from './topics.ts';
 
 export const groupLimits = {
   /**
-   * Maximum estimated memory for all groups of one coordinator. One broker can run all twelve coordinators, so twelve
-   * times this size must fit into its heap.
+   * Maximum estimated memory for all groups of one coordinator. One broker can run all twelve coordinators, so its heap
+   * must be large enough for twelve times this size.
    */
   stateBytesMax: 128 * 1024 * 1024,
   /**
@@ -25,7 +25,7 @@ export const groupLimits = {
   topicsPerMemberMax: 1_000,
   /** Each rebalance builds an automaton for each regular expression. A Kafka client sends at most one. */
   regexesPerMemberMax: 4,
-  /** Maximum total length of the topic names and patterns of one member, because one record contains them. */
+  /** Maximum total length of the topic names and patterns of one member. They must fit into one record. */
   subscriptionLengthMax: 256 * 1024,
   /** This limit keeps a rebalance fast, because each rebalance reads all partitions of the group. */
   partitionsPerGroupMax: 20_000,
@@ -41,10 +41,10 @@ export const groupLimits = {
   answersWaitingMax: 20_000,
   /**
    * Maximum total size of the member metadata in a classic group. The same limit applies to the total size of the
-   * assignments. One record contains both.
+   * assignments. The metadata and the assignments must fit into one record together.
    */
   classicBytesMax: 2 * 1024 * 1024,
-  /** Limits the offsets of one group in one transaction, because one record contains them. */
+  /** Maximum size of the offsets of one group in one transaction. These offsets must fit into one record. */
   transactionBytesMax: 2 * 1024 * 1024,
 } as const;
 

@@ -1,6 +1,6 @@
 /**
- * Estimates the memory that groups use. The estimates are for Node.js on a
- * 64-bit machine. They count two bytes for each character, because clients choose the texts.
+ * Estimates the memory that groups use. The estimates are for Node.js on a 64-bit machine. They count two bytes for
+ * each character, because a text from a client can contain any Unicode character.
  */
 import { assertUnreachable } from '../base/assert.ts';
 import type { TopicId } from '../base/ids.ts';

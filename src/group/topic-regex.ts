@@ -32,7 +32,7 @@ interface Position {
 }
 
 /**
- * Maximum number of states, options and empty parts in an automaton. A repetition such as `(a{99}){99}` needs many
+ * Maximum number of states, alternatives and empty parts in an automaton. A repetition such as `(a{99}){99}` needs many
  * states.
  */
 const sizeMax = 10_000;
@@ -40,8 +40,8 @@ const nestingMax = 100;
 /** Maximum number in a repetition such as `a{99}`. RE2 has the same limit. */
 const repetitionsMax = 1_000;
 /**
- * Maximum number of states that one `TopicRegex` visits for all names together. An ordinary expression visits a few
- * thousand states, because the result of each visit is cached.
+ * Maximum number of states that one `TopicRegex` visits for all names together. An ordinary expression visits only a
+ * few thousand states, because the result of each visit is cached.
  */
 const visitsMax = 500_000;
 
@@ -118,7 +118,8 @@ class Parser {
     while (this.#take(/\|/y) !== undefined) options.push(this.#sequence());
     if (options.length === 1) return options[0] as Part;
     return (next) => {
-      // Each option counts for `sizeMax`, because even an empty option adds a target to the branch.
+      // Each alternative counts towards the limit `sizeMax`, because even an empty alternative adds a target to the
+      // branch.
       this.#grow(options.length);
       return this.#branch(options.map((option) => option(next)));
     };

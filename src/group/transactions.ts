@@ -36,7 +36,8 @@ export function decideTransactionCommit(
   const { groupId, producerId, producerEpoch, offsets, member, verified } = command;
   const { verifications, wallMs, limits } = context;
   const { groups } = edit.table;
-  // Offsets in a transaction always need memory, because the earlier offsets stay until the transaction ends.
+  // Offsets in a transaction always need additional memory, because the group also keeps its committed offsets until
+  // the transaction ends.
   const problem = checkOffsetLimits(edit, command, context) ?? checkStateSize(edit.table, limits, 'stateBytesMax');
   if (problem !== undefined) return refused(problem);
   if (!groups.has(groupId) && groups.size >= limits.groupsMax) return refused(limitReached(limits, 'groupsMax'));

@@ -30,8 +30,8 @@ import { readBatch } from './record-search.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
 /**
- * Returns this broker, limited to the topics that the client may describe. Returns an error if the client has no
- * permission for the operation on the cluster.
+ * Returns a view of this broker with only the topics that the client may describe. Returns an error if the client has
+ * no permission for the operation on the cluster.
  */
 function findHost({ log, context }: KafkaCall, operation: 'describe' | 'alter'): Result<LocalBroker, ApiProblem> {
   const host = log.find();
@@ -123,8 +123,8 @@ async function describeProducers(
   call: KafkaCall,
   { topics }: RequestOf<typeof describeProducersApi>,
 ): Promise<ResponseOf<typeof describeProducersApi>> {
-  // A partition can have 10,000 producers. So the response describes each partition only once, even if the request
-  // repeats it.
+  // A partition can have 10,000 producers, so its description can be large. The response therefore describes each
+  // partition only once, even if the request repeats it.
   const asked = partitionsByTopic(topics);
   const described = [];
   for (const [name, partitionIndexes] of asked) {

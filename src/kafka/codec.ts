@@ -38,8 +38,8 @@ export interface MalformedFrame {
 
 const requestStartBytes = 8;
 /**
- * A client reads the ApiVersions response before it knows the versions of the server, so the response header has no
- * tagged fields.
+ * The header of the ApiVersions response has no tagged fields in any version. A client must be able to read this header
+ * before it knows the versions of the server.
  */
 const apiVersionsKey = 18;
 
@@ -316,8 +316,8 @@ function arrayCodec(type: ScalarType | Fields, context: FieldContext, isNullable
 }
 
 /**
- * A struct in an array. If the struct contains arrays, the decoder counts their elements under each string field of the
- * struct. For example, partitions count under their topic name.
+ * A struct in an array. A struct can contain a name and a list, such as a topic name and its partitions. The decoder
+ * passes each string field and the number of list elements to `checkName`, which limits the elements of long names.
  */
 function elementCodec(fields: Fields, context: FieldContext): Codec {
   const struct = structCodec(fields, context);

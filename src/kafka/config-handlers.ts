@@ -80,8 +80,8 @@ const brokerNames: ReadonlyMap<string, string> = new Map([
 ]);
 /**
  * Kafka tools expect a number for this config. If the value is `auto`, each broker uses its own setting
- * `broker.catch_up_rate`. Because there is no common number, the response contains the largest possible number, which
- * means "no limit".
+ * `broker.catch_up_rate`. In that case, the cluster has no single rate. So the response contains the largest possible
+ * number, which means "no limit".
  */
 const throttledRate = 'leader.replication.throttled.rate';
 /** The configs of a group have the same names as the configs of the cluster, but without this prefix. */
@@ -97,8 +97,8 @@ const fixedConfigs = new Map([
 ]);
 
 /**
- * In Kafka, the defaults of these configs come from settings in hours, such as `log.retention.hours`. The response to
- * DescribeConfigs therefore does not contain these defaults as synonyms.
+ * In Kafka, the defaults of these configs come from settings in hours, such as `log.retention.hours`. Kafka has no
+ * default in milliseconds for them, so the response to DescribeConfigs lists no default among their synonyms.
  */
 const defaultsInHours: ReadonlySet<string> = new Set(['retention.ms', 'segment.ms']);
 /**
@@ -298,7 +298,10 @@ function keyOf({ resourceType, resourceName }: AskedResource): string {
   return `${resourceType} ${resourceName}`;
 }
 
-/** Describes each resource at most twice, because the configs of a resource are much larger than its name. */
+/**
+ * Describes each resource at most twice. Otherwise, a small request that repeats a name could cause a very large
+ * response.
+ */
 async function describeConfigs(
   call: KafkaCall,
   { resources, includeSynonyms, includeDocumentation }: RequestOf<typeof describeConfigsApi>,
@@ -511,8 +514,8 @@ function incrementalAlterConfigs(
   return alterResources(call, request, (image, found, { configs }) => {
     const asked = new Map<string, { name: string; value: string | null | undefined }>();
     for (const change of configs) {
-      // `readChanges` also rejects a repeated config, but it runs too late. Before it runs, `valueAfter` may read all
-      // configs for each repetition.
+      // `readChanges` also rejects a repeated config, but only after this loop. Without this check, `valueAfter` could
+      // read all configs again for each repetition.
       if (asked.has(change.name)) return refused(configOccursTwice(change.name));
       const value = valueAfter(image, found, change);
       if (!value.ok) return value;

@@ -40,7 +40,7 @@ import { produceApi } from './messages/data.ts';
 
 /**
  * Maximum number of requests without a response on one connection. Flow control also limits the total size of these
- * requests. So a client can reach this limit only with very small requests.
+ * requests. So a client can have this many requests only if they are very small.
  */
 const requestsOpenMax = 16_384;
 /** A client without a certificate must log in within this time. */
@@ -267,8 +267,8 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   }
 
   /**
-   * Returns the time for which produce requests must wait if the user is far above its quota. The node must not reject
-   * these requests, because producers without acknowledgements would lose their records.
+   * If the user is far above its quota, the method returns how long produce requests must wait. The node must not
+   * reject these requests, because producers with acks=0 would lose their records.
    */
   #produceWaitMs(): number | undefined {
     const { identity } = this.#login;

@@ -45,8 +45,8 @@ const acksNames = new Map([
 ] as const satisfies readonly (readonly [number, string])[]);
 
 /**
- * Minimum timeout of a produce request. If a client sends a shorter timeout, the broker uses this minimum. In Odradek,
- * the timeout includes the leader's own write. In Kafka, the timeout starts after the leader has written the batches.
+ * Minimum timeout of a produce request. If a client sends a shorter timeout, the broker uses this minimum. The minimum
+ * is necessary because the timeout includes the leader's own write. In Kafka, the timeout starts only after that write.
  */
 const produceTimeoutMsMin = 1_000;
 /** Starting with this version of Produce, clients support Zstandard. */

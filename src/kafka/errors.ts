@@ -80,8 +80,8 @@ const controllerMissing: ReadonlySet<ErrorName> = new Set([
 ]);
 
 /**
- * Returns the error code for a request that changes or describes the cluster. If no controller has received the
- * request, the code is NOT_CONTROLLER. Most clients retry these requests only after that error.
+ * Returns the error code for an admin request. If no controller has received the request, the code is NOT_CONTROLLER.
+ * Most clients retry an admin request only after NOT_CONTROLLER.
  */
 export function adminErrorCode({ error }: Pick<ApiProblem, 'error'>): number {
   if (controllerMissing.has(error)) return errorCodes['not-controller'].code;

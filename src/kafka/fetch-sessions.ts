@@ -85,7 +85,8 @@ class FetchSession {
    */
   update({ topics, forgottenTopicsData }: Pick<FetchRequest, 'topics' | 'forgottenTopicsData'>): void {
     for (const { partitions, ...names } of topics) {
-      // The limit of the cache counts only partitions, so the session does not store a topic without partitions.
+      // The session does not store a topic without partitions. The limit of the cache counts only partitions, so it
+      // would not limit the number of such topics.
       if (partitions.length === 0) continue;
       const key = this.#keyOf(names);
       let topic = this.#topics.get(key);

@@ -127,8 +127,8 @@ async function listGroups(call: KafkaCall): Promise<Result<readonly GroupSummary
 }
 
 /**
- * The description of a large group needs a lot of memory, so this function skips duplicates and describes one group at
- * a time.
+ * The description of a large group needs a lot of memory. To save memory, this function describes one group at a time,
+ * and skips repeated group ids.
  */
 async function describeEach<Row>(
   groups: readonly string[],
@@ -140,8 +140,8 @@ async function describeEach<Row>(
 }
 
 /**
- * Returns true if the members of the group use the consumer protocol. For an empty group, the protocol of its former
- * members counts.
+ * Returns true if the members of the group use the consumer protocol. If the group is empty, the function checks the
+ * protocol of its former members.
  */
 function isConsumerGroup(group: Group): boolean {
   return group.state?.classic === undefined && hasHadMembers(group);

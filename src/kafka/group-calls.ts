@@ -186,7 +186,7 @@ export function answerOf<Type extends GroupAnswer['type']>(
   return refused(lookAgain);
 }
 
-/** An id that no member ever gets. */
+/** No member ever gets this id. */
 export const noMember = memberId('-');
 
 /** Returns the member id. If the text is not a valid id, the function returns an id that no member has. */

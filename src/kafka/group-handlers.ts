@@ -254,7 +254,10 @@ function findHeartbeatProblem({ version }: KafkaCall, request: ConsumerHeartbeat
   return hasTopics ? undefined : 'the first request of a member must contain the subscribed topics';
 }
 
-/** This message names no topic, because the stored subscription can contain topics of another user. */
+/**
+ * This message names no topic. The stored subscription can contain topics of another user, and the client must not
+ * learn their names.
+ */
 const subscriptionDenied =
   'the client has no permission to describe all topics of the subscription; ask an administrator to add an ACL';
 
@@ -316,8 +319,8 @@ async function consumerHeartbeat(
     errorCode: kafkaErrors.none,
     memberId,
     memberEpoch: epoch,
-    // The coordinator does not delay responses to Kafka clients, so a member gets a new assignment only with the
-    // response to its next heartbeat. To keep this wait short, a config limits the heartbeat interval.
+    // The coordinator answers the heartbeats of Kafka clients immediately. If the assignment changes later, the member
+    // learns this only at its next heartbeat. To keep this delay short, a config limits the heartbeat interval.
     heartbeatIntervalMs: Math.min(heartbeatMs, durationOf(image, 'group.consumer.heartbeat.interval.ms', group)),
     assignment: {
       topicPartitions: Array.from(assigned, ([topicId, partitions]) => ({

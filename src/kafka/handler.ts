@@ -83,7 +83,7 @@ export class RequestThrottle implements TransferQuotas {
     this.delayMs = Math.max(this.delayMs, this.#quotas.requestDelayMs(context, image));
   }
 
-  /** Produce requests never get an error, because the connection delays them before they start. */
+  /** A produce request never gets a quota error. Instead, the connection delays the start of the request. */
   findProblem(
     requester: Pick<RequestContext, 'identity'>,
     image: Pick<MetadataImage, 'quotas'>,
@@ -166,7 +166,8 @@ export function handle<Request extends Fields, Response extends Fields>(
       const decoded = decodeRequest(api, ownedFrame);
       if (!decoded.ok) return { type: 'invalid', why: decoded.problem.message };
       const { header, request } = decoded.value;
-      // The handler of a produce request starts before the first `await`, so the batches of a connection keep their order.
+      // For a produce request, no `await` runs before the handler starts. The handlers therefore start in the order of
+      // the requests, and the batches of a connection keep their order.
       const call = callOf(header);
       if (needsController) await waitForController(call);
       const response = await handler(call, request);

@@ -32,11 +32,11 @@ const longTextsMax = 100;
  */
 const nameLengthMax = 255;
 /**
- * Maximum number of array elements that belong to names longer than `nameLengthMax`. A handler may copy or check the
- * name once for each element. Without this limit, a small request could need gigabytes.
+ * Maximum number of elements in the lists that follow names longer than `nameLengthMax`. A handler may copy or check
+ * the name once for each element. Without this limit, a small request could need gigabytes of memory.
  */
 const elementsOfLongNamesMax = 100;
-/** The reader decodes texts up to this length without a TextDecoder, because this is faster. */
+/** For speed, the reader decodes texts up to this length without a TextDecoder. */
 const shortTextBytes = 32;
 
 const textDecoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

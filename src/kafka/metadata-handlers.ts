@@ -150,7 +150,8 @@ async function createIfMissing(
   if (problem !== undefined) return refused(problem);
   const created = await createMissingTopics(call.metadata, call.context, image, [name]);
   const topicId = created.ok ? created.value.topicIdsByName.get(name) : undefined;
-  // A producer writes to the new topic immediately, so the response waits until its partitions have leaders.
+  // A producer writes to the new topic directly after this response. The broker therefore responds only when the new
+  // partitions have leaders.
   if (topicId !== undefined) await waitUntilServed(call, call.context, topicId);
   return created;
 }

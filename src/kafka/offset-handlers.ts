@@ -40,8 +40,8 @@ export const offsetApis: readonly ServedApi[] = [
     const { requireStable } = request;
     if (call.version < groupListFrom) return { ...(await fetchOffsets(call, request, requireStable)), groups: [] };
     const groups = [];
-    // A group can have very many offsets, so the response contains each group only once, even if the request repeats
-    // it.
+    // A group can have very many offsets. To limit the size of the response, the broker returns each group only once,
+    // even if the request repeats it.
     for (const group of new Map(request.groups.map((one) => [one.groupId, one])).values())
       groups.push(await fetchOffsets(call, group, requireStable));
     return { groups, topics: [] };
@@ -174,9 +174,9 @@ function committingMember(
 }
 
 /**
- * The text that a group stores instead of a negative offset. Kafka accepts negative offsets. For example, after the
- * error OFFSET_OUT_OF_RANGE, kafkajs commits -2 for the earliest or -1 for the latest offset. Odradek has no negative
- * offsets, so the coordinator stores the offset 0 and this text.
+ * Matches the note that the coordinator stores instead of a negative offset. Kafka accepts negative offsets. For
+ * example, after the error OFFSET_OUT_OF_RANGE, kafkajs commits -2 for the earliest or -1 for the latest offset.
+ * Odradek has no negative offsets, so the coordinator stores the offset 0 and this note.
  */
 const negativeOffsetNote = /^Kafka offset (-\d+)$/;
 
@@ -259,8 +259,9 @@ function allTopics(image: MetadataImage, offsets: Group['offsets']): NonNullable
 }
 
 /**
- * Returns the offsets of a topic. A partition without a committed offset has the offset -1. The result contains each
- * partition at most twice, because the metadata text of an offset can have several kilobytes.
+ * Returns the offsets of a topic. A partition without a committed offset has the offset -1. The metadata text of an
+ * offset can have several kilobytes. To limit the size of the response, a partition appears at most twice, even if the
+ * request repeats it more often.
  */
 function fetchedTopic(
   { partitionIndexes, ...topic }: NonNullable<FetchRequest['topics']>[number],
@@ -275,7 +276,7 @@ function fetchedTopic(
       const negative = offset === 0 ? negativeOffsetNote.exec(note)?.[1] : undefined;
       return {
         partitionIndex,
-        // A client can also commit such a note directly, with any number of digits.
+        // A client can also commit the note `Kafka offset -…` itself, so the number in the note can have any length.
         committedOffset: negative === undefined ? offset : Math.max(Number(negative), Number.MIN_SAFE_INTEGER),
         committedLeaderEpoch: leaderEpoch,
         metadata: negative === undefined ? note : '',

@@ -88,8 +88,8 @@ interface PartitionWork<Partition, Item extends Pick<PartitionRef, 'partition'>,
 
 /**
  * Calls `serve` once with all valid partitions of existing topics. Returns a function that finds the outcome of each
- * partition of the request. `serve` is called before the first `await`, so batches of concurrent requests keep their
- * order.
+ * partition of the request. No `await` runs before the call of `serve`. Concurrent requests therefore cannot overtake
+ * each other, and their batches keep their order.
  */
 export async function servePartitions<Partition extends object, Item extends Pick<PartitionRef, 'partition'>, Value>(
   call: KafkaCall,

@@ -11,8 +11,8 @@ import type { OffsetResult, PartitionResult } from '../wire/api/log-values.ts';
 import type { KafkaCall } from './handler.ts';
 
 /**
- * Limits for decompression, which blocks the process. For a batch above the limits, the client gets the first offset of
- * the batch.
+ * Decompression blocks the process, so it has these limits. If a batch exceeds them, the client gets the first offset
+ * of the batch.
  */
 const decompressionLimits: DecompressionLimits = { freeBytes: 8 * 1024 * 1024, ratioMax: 1, bytesMax: 8 * 1024 * 1024 };
 

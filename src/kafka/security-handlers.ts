@@ -267,7 +267,8 @@ async function alterUsers(
     for (const { mechanism: number, salt, iterations, saltedPassword } of upsertionsByUser.get(user) ?? []) {
       const mechanism = mechanisms.get(number);
       if (mechanism === undefined || functions === undefined) return refused(unsupportedMechanism(number));
-      // Without a copy of the salt, the credential would keep the complete frame of the request in memory.
+      // `salt` points into the buffer of the request. Without a copy, the credential would keep this whole buffer in
+      // memory.
       const named = { user, mechanism, salt: new Uint8Array(salt) };
       credentials.push(credentialFrom(functions, { ...named, iterations, saltedPassword }));
     }
@@ -331,7 +332,7 @@ async function alterQuotas(
     const user = entityName ?? everyUser;
     const none = { user, produceBytesPerSecond: undefined, fetchBytesPerSecond: undefined };
     const changes: Partial<Record<keyof Quota, number | undefined>> = {};
-    // Operators use the largest 64-bit number for an unlimited rate.
+    // Operators use the largest 64-bit number for an unlimited rate. The broker lowers it to the largest safe integer.
     for (const { key, value, remove } of ops)
       changes[quotaKeys[key as QuotaKey]] = remove ? undefined : Math.min(Math.floor(value), Number.MAX_SAFE_INTEGER);
     const quota = { ...(image.value.quotas.get(user) ?? none), ...changes, user };
@@ -359,8 +360,8 @@ function lifetimeMsOf(login: Login | undefined): number {
 export const loginApis: readonly ServedApi[] = [
   handle(describeClientQuotasApi, describeQuotas, { needsController: true }),
   handle(alterClientQuotasApi, alterQuotas, { needsController: true }),
-  // If a client uses version 0 of SaslHandshake, its next login messages have no Kafka header. The broker therefore
-  // supports only version 1.
+  // If a client uses version 0 of SaslHandshake, its next login messages have no Kafka header. The broker expects a
+  // header in every message, so it supports only version 1.
   handle(
     saslHandshakeApi,
     async ({ login }, { mechanism }) => ({

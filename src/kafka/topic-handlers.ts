@@ -461,7 +461,7 @@ async function elect(
   const command = { type: 'elect-leaders', election, topic, partitions, validateOnly: false } as const;
   const send = () => metadata.change(context, 'leaders-elected', { command, requestId: undefined, paths });
   let made = await send();
-  // One metadata command elects a limited number of leaders, so the broker may have to send several commands.
+  // One metadata command can elect only a limited number of leaders, so the broker may have to send several commands.
   while (made.ok && made.value.answer.electedCount > 0 && made.value.answer.leftCount > 0) made = await send();
   if (!made.ok) return made;
   const image = await metadata.read({ ...context, metadataRevision: made.value.revision }, 'local');

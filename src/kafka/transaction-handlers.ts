@@ -192,8 +192,7 @@ interface Denied {
 }
 
 /**
- * This function checks the client's permission for the transactional id, because all requests with a transactional id
- * use this function.
+ * All requests with a transactional id pass through this function, so it checks the client's permission for that id.
  */
 async function callCoordinator<Type extends TransactionAnswer['type']>(
   call: KafkaCall,
@@ -233,7 +232,7 @@ function codeOf(outcome: TransactionOutcomes | Denied, knowsFencedError: boolean
 }
 
 function refusalCode(refusal: TransactionRefusal, knowsFencedError: boolean): number {
-  // A retry does not help while the coordinator is full.
+  // The state of the coordinator has reached its size limit. A retry would not help, so the client gets a final error.
   if (refusal.type === 'limit-reached' && ['newStateBytesMax', 'stateBytesMax'].includes(refusal.limit))
     return kafkaErrors.policyViolation;
   switch (refusal.type) {

@@ -50,7 +50,8 @@ export type MechanismHash = Omit<ScramCredential, 'user'>;
 export type ScramMechanism = 'SCRAM-SHA-256' | 'SCRAM-SHA-512';
 
 /**
- * The key consists of the user name, a space and the mechanism. User names contain no spaces, so each key is unique.
+ * The key consists of the user name, a space and the mechanism. User names contain no spaces, so two different
+ * credentials never have the same key.
  */
 export function credentialKey({ user, mechanism }: Pick<ScramCredential, 'user' | 'mechanism'>): string {
   return `${user} ${mechanism}`;

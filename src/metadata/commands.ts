@@ -1,6 +1,6 @@
 /**
- * The commands that change the metadata, and the reasons why the controller can refuse them. A retry uses the same
- * request id, so the command is executed once.
+ * The commands that change the metadata, and the reasons why the controller can refuse them. The controller recognises
+ * a retry by its request id, and executes the command only once.
  */
 import type { BrokerId, ClusterId, DirectoryId, IncarnationId, TopicId, VoterId } from '../base/ids.ts';
 import type { BrokerEpoch, LeaderEpoch, LogIndex, PartitionEpoch } from '../base/positions.ts';
@@ -188,7 +188,7 @@ export interface InSyncChange {
 
 /**
  * A replica that the leader proposes as in sync. The controller compares `brokerEpoch` and `placedAt` with the
- * metadata, because the replica may have restarted or moved (KIP-903).
+ * metadata, because the broker may have restarted or the replica may have moved since the proposal (KIP-903).
  */
 export interface InSyncMember {
   readonly brokerId: BrokerId;
@@ -202,7 +202,7 @@ export interface ReportReplicaFailure {
   readonly brokerEpoch: BrokerEpoch;
   /**
    * The list contains 1 to `partitionChangesMax` replicas. The controller ignores a reported failure if the leader
-   * epoch of the partition has changed since then.
+   * epoch of the partition has changed since the failure.
    */
   readonly partitions: readonly FailedReplica[];
 }
@@ -246,7 +246,7 @@ export interface SetBrokerDraining {
   readonly validateOnly: boolean;
 }
 
-/** Removes a broker without replicas from the cluster. If the process of this broker is still running, it stops. */
+/** Removes a broker without replicas from the cluster. If the broker is still running, its process stops. */
 export interface RemoveBroker {
   readonly type: 'remove-broker';
   readonly brokerId: BrokerId;

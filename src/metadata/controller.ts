@@ -103,8 +103,8 @@ class BrokerSessions {
   }
 
   /**
-   * Extends all sessions after a pause of the controller's process, because the controller received no heartbeats
-   * during the pause.
+   * While the controller's process is paused, it cannot receive heartbeats. This method extends all sessions by the
+   * length of the pause.
    */
   extendAllBy(pauseMs: number): void {
     for (const session of this.#sessions.values()) {
@@ -120,8 +120,8 @@ class BrokerSessions {
   }
 
   /**
-   * Returns the expired sessions. A session stays in the list until the fencing record of its broker is committed. So
-   * the controller can propose the record again if the first proposal fails.
+   * Returns the expired sessions. A session stays in the list until the record that fences its broker is committed. If
+   * the first proposal of this record fails, the controller can therefore propose it again.
    */
   expired(nowMs: number): readonly BrokerSession[] {
     const ended = [...this.#sessions.values()].filter(({ endMs }) => endMs <= nowMs);
@@ -146,7 +146,7 @@ export interface ControllerOptions extends Omit<DecideContext, 'hasSession'> {
 const processPauseMsMin = 500;
 
 interface WaitingAnswer {
-  /** The response. The controller writes the revision into the response when all `batchCount` batches are committed. */
+  /** The response. The controller adds the revision when all `batchCount` batches are committed. */
   outcome: Extract<RequestOutcome, { type: 'done' | 'refused' }>;
   /** Number of batches that must be committed before the response is sent. */
   readonly batchCount: number;
@@ -410,8 +410,8 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
     } else {
       leadership.sessions.extend(brokerId, brokerEpoch, this.#nowMs);
       if (heartbeat.storage !== undefined) leadership.storage.set(brokerId, heartbeat.storage);
-      // `revision` shows that the broker has applied its new registration. The broker therefore knows that its earlier
-      // leaderships have ended.
+      // The broker epoch is the log index of the registration. A broker that has reached this revision has applied its
+      // registration, and knows that its earlier leaderships have ended.
       if (revision >= brokerEpoch) this.#onReadyBroker(leadership, heartbeat);
     }
     return { type: 'heard', state: broker.state, revision: this.#committed.revision };

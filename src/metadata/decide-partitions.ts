@@ -82,8 +82,8 @@ function decideChange(
   const decided = { ...sets, failed, recovery, ...(replicas && { replicas }) };
   // If this change completes a reassignment, the same record also removes the old replicas.
   const completed = completeReassignment(image, topicId, { ...before, ...decided });
-  // The record increases the partition epoch even if the in-sync replicas do not change. The new epoch tells the leader
-  // that its proposal was accepted.
+  // The record increases the partition epoch even if the in-sync replicas do not change. From the new epoch, the leader
+  // learns that its proposal was accepted.
   return { outcome: 'accepted', record: recordOf(image, topic, partition, { ...decided, ...completed }) };
 }
 

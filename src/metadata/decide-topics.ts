@@ -31,8 +31,8 @@ interface NewPartitions {
   /** If the list is empty, the controller chooses the brokers of the partitions. */
   readonly assignments: readonly Assignment[];
   /**
-   * If true, fenced brokers get up to half of the replicas when too few brokers are active. Without this option,
-   * clients could not create topics on first use during a restart of a broker.
+   * If true, fenced brokers get up to half of the replicas when too few brokers are active. Without this option, the
+   * automatic creation of topics would fail while a broker restarts.
    */
   readonly mayUseFenced?: boolean;
 }
@@ -189,7 +189,8 @@ export function decideUpdateTopic(image: MetadataImage, command: UpdateTopic, co
   if (!reassigned.ok) return reassigned;
   const configured = configRecords(image, { scope: 'topic', topicId: topic.topicId }, configs);
   const cleared = changesInSyncMin(configured) ? clearEligible(image, ({ topicId }) => topicId === topic.topicId) : [];
-  // M3: both lists have the same next epoch for a partition, so one record must contain both changes.
+  // M3: if a partition is in both `reassigned` and `cleared`, the two changes have the same new partition epoch. They
+  // must therefore be merged into one record.
   const changes = new Map(reassigned.value.map((change) => [change.partition, change]));
   for (const change of cleared)
     changes.set(change.partition, { ...(changes.get(change.partition) ?? change), eligible: [] });
@@ -292,7 +293,10 @@ function checkPartitionCount(
 
 const cluster = { scope: 'cluster' } as const;
 
-/** Fenced brokers count too. Otherwise, a topic that is created during a restart would have too few replicas forever. */
+/**
+ * The function also counts fenced brokers. Otherwise, a topic would have too few replicas forever if it was created
+ * while a broker restarted.
+ */
 export function defaultReplicationFactor(image: MetadataImage): number {
   const value = configValue(image, cluster, 'default.replication.factor');
   if (value !== 'auto') return Number(value);

@@ -1,7 +1,7 @@
 /**
  * The features of this release. The controller raises a level only if all registered brokers and all connected voters
- * support the new level. A disconnected voter may not support the new level. That voter stops when it replays the
- * record with the new level.
+ * support the new level. The controller cannot check a disconnected voter. If that voter does not support the new
+ * level, it stops when it replays the record with this level.
  */
 import type { FeatureRange, MetadataImage } from './image.ts';
 

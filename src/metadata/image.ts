@@ -166,8 +166,8 @@ export interface PartitionImage {
    */
   readonly recovery: RecoveryState;
   /**
-   * Leader epoch of the last unclean election. `previousUncleanEpoch` is the leader epoch of the unclean election
-   * before it.
+   * Leader epoch of the last unclean election. `previousUncleanEpoch` is the leader epoch of the second-to-last unclean
+   * election.
    */
   readonly uncleanEpoch: LeaderEpoch | undefined;
   readonly previousUncleanEpoch: LeaderEpoch | undefined;

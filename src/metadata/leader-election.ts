@@ -1,8 +1,8 @@
 /**
  * Rules that determine the in-sync replicas, the eligible leader replicas (ELR) and the leader of a partition, for
  * example after a broker failure or after the replacement of a disk. A replica that leaves the in-sync replicas joins
- * the ELR if fewer than `min.insync.replicas` remain in sync. In this state, the partition acknowledges no writes with
- * acks=all, so every replica in the ELR has all acknowledged records.
+ * the ELR if fewer than `min.insync.replicas` remain in sync. With so few in-sync replicas, the partition acknowledges
+ * no further writes with acks=all. Every replica in the ELR therefore still has all acknowledged records.
  */
 import { assert } from '../base/assert.ts';
 import type { BrokerId, TopicId } from '../base/ids.ts';
@@ -14,7 +14,7 @@ import type { PartitionChanged, PlacedReplica } from './records.ts';
 
 /**
  * Returns the number of in-sync replicas that `min.insync.replicas=auto` requires. With three or more replicas, a write
- * with acks=all needs two in-sync replicas, so an acknowledged record survives the loss of one disk.
+ * with acks=all needs two in-sync replicas. An acknowledged record therefore survives the loss of one disk.
  */
 export function automaticInSyncMin(replicaCount: number): number {
   return replicaCount >= 3 ? 2 : 1;
@@ -70,8 +70,8 @@ export function placeReplica({ brokerId, directories }: BrokerImage, number: num
 /**
  * Returns the change that places empty replicas on replaced disks. Returns undefined if the disks of all replicas are
  * unchanged, or if no intact replica leads the partition. The change skips replicas that a reassignment is about to
- * remove. An election can never choose a replica that this function places again (M19). The replica has been out of
- * sync and out of the ELR since its broker registered with the new disk.
+ * remove. An election cannot choose the new, empty replica (M19). This replica left the in-sync replicas and the ELR
+ * when its broker registered with the new disk.
  */
 export function replacedDiskChange(image: MetadataImage, partition: PartitionImage): PartitionChange | undefined {
   const { replicas, leader, inSync, eligible, failed } = partition;
@@ -214,8 +214,8 @@ function changeOnReturn(
   if (leader !== undefined || failed.includes(brokerId)) return undefined;
   const isIntact = hasReplica(image, partition, brokerId);
   if (isIntact && inSync.includes(brokerId)) return { leader: brokerId };
-  // At this point, no in-sync replica can become the leader. An eligible leader replica (ELR) also has all acknowledged
-  // records, so this replica becomes the leader if it is in the ELR.
+  // At this point, no in-sync replica can become the leader. The eligible leader replicas (ELR) also have all
+  // acknowledged records. If the replica on `brokerId` is one of them, it becomes the leader.
   if (isIntact && eligible.includes(brokerId))
     return { ...withInSync(image, topic.topicId, partition, [brokerId]), leader: brokerId };
   const isReplica = partition.replicas.some((replica) => replica.brokerId === brokerId);
@@ -255,8 +255,8 @@ export function changeOnReplicaRecovery(
 /**
  * Returns the change after a replica has reported a failure: normally, the replica leaves the in-sync replicas. If it
  * is the last in-sync replica, a replica in the ELR replaces it. Without a replacement, the failed replica stays in
- * sync (M4). If the topic acknowledges unflushed records and no other replica is in sync or in the ELR, a replica that
- * has lost records continues to lead without them.
+ * sync (M4). A replica that has lost records continues to lead without them if two conditions are met: the topic
+ * acknowledges unflushed records, and no other replica is in sync or in the ELR.
  */
 export function changeOnReplicaFailure(
   image: MetadataImage,
@@ -298,8 +298,9 @@ export function changeOnReplicaFailure(
 }
 
 /**
- * Returns the change that elects `leader` in an unclean election. All other replicas then copy the log of the new
- * leader (M16), so none of them is in sync or an eligible leader replica (ELR).
+ * Returns the change that elects `leader` in an unclean election. All other replicas must first copy the log of the new
+ * leader (M16). The change therefore removes them from the in-sync replicas and from the eligible leader replicas
+ * (ELR).
  */
 export function uncleanLeaderChange(leader: BrokerId): PartitionChange {
   return { leader, inSync: [leader], eligible: [], recovery: 'recovering' };

@@ -31,7 +31,10 @@ export const metadataLimits = {
   groupsWithConfigsMax: 10_000,
   /** Kafka has the same limit. */
   configValueLengthMax: 32_767,
-  /** Only lists of replicas need long values. This limit keeps the configs of all topics together small. */
+  /**
+   * A config value of a topic may have this many characters per partition, because only lists of replicas need long
+   * values. This limit keeps the total size of all topic configs small.
+   */
   configValueLengthPerPartitionMax: 256,
   quotaBytesPerSecondMin: 1024,
   iterationsMin: 4096,

@@ -34,12 +34,12 @@ export interface ScheduledMove {
   readonly change: PartitionChanged;
 }
 
-/** Maximum number of replicas that a broker sends and receives at the same time. */
+/** Maximum number of replicas that a broker transfers (sends or receives) at the same time. */
 const movesPerBrokerMax = 16;
 /**
- * Maximum total size of the replicas that a broker sends and receives at the same time. A larger replica moves only
- * while the broker has no other transfer. During a transfer, the leader also sends all new records to the new replica.
- * Many concurrent transfers would therefore delay producers.
+ * Maximum total size of the replicas that a broker transfers (sends or receives) at the same time. A larger replica
+ * moves only while the broker has no other transfer. During a transfer, the leader also sends all new records to the
+ * new replica. Many concurrent transfers would therefore delay producers.
  */
 const bytesPerBrokerMax = 16 * 1024 * 1024;
 /** A broker gets a replica only if at least this much disk space remains free. */
@@ -78,8 +78,9 @@ export class MoveScheduler {
 }
 
 /**
- * Returns the names of the partitions that cannot leave the broker `from`: no other broker can receive their replicas.
- * They can leave only after a new broker has joined, or after the replication factor has been lowered.
+ * Returns the names of the partitions whose replicas cannot leave the broker `from`, because no other broker can
+ * receive them. These replicas can leave only after a new broker has joined, or after the replication factor has been
+ * lowered.
  */
 export function findUnmovablePartitions(image: MetadataImage, from: BrokerId): readonly string[] {
   const receivers = [...image.brokers.values()].filter(
@@ -133,8 +134,8 @@ interface ReplicaToMove {
 
 /**
  * Returns the partitions of the topic that meet the condition. A cluster can have tens of thousands of partitions, and
- * the controller processes no other event while this function runs. The function therefore creates objects only for the
- * returned partitions.
+ * the controller processes no other event while this function runs. To save time, the function creates objects only for
+ * the returned partitions.
  */
 function* placesOf(topic: TopicImage, condition: (partition: PartitionImage) => boolean): Iterable<PartitionPlace> {
   const { partitions } = topic;
@@ -261,7 +262,7 @@ class SchedulingRound {
       partition.replicas.some(({ brokerId }) => ids.includes(brokerId)) && this.#canMove(partition);
     for (const place of this.#places(isOnDraining)) {
       this.#onUrgentMove();
-      // If no further move can start now, the loop ends early, because thousands of replicas may be waiting.
+      // Thousands of replicas may be waiting. To save time, the loop ends as soon as no further move can start.
       if (!this.#canStartMoves()) return;
       if (this.#mayMove(place)) this.#leaveDrainingBrokers(place);
     }
@@ -297,8 +298,8 @@ class SchedulingRound {
     if (repeated === undefined) return;
     const isOnNewRack = ({ rack }: BrokerLoad): boolean =>
       rack !== undefined && !loads.some((other) => other.rack === rack);
-    // This code runs for every partition that has more replicas than there are racks. A fast check therefore comes
-    // before the expensive search.
+    // If a partition has more replicas than there are racks, every check of the scheduler reaches this line. To save
+    // time, a fast test comes before the expensive search.
     if (!this.#receivers.some((load) => isOnNewRack(load) && this.#hasRoom(load, 0))) return;
     if (this.#candidatesFor(place, loads).some(isOnNewRack)) this.#replace(place, [repeated], 'racks');
   }

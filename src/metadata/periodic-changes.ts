@@ -19,8 +19,8 @@ import { completeReassignment } from './reassignment.ts';
 import type { PartitionChanged } from './records.ts';
 
 /**
- * Checks all partitions at regular intervals, and returns a change only if two consecutive checks have found it. A
- * short restart of a broker therefore does not cause an unclean election.
+ * Checks all partitions at regular intervals, and returns a change only if two consecutive checks have found it. If a
+ * broker restarts quickly, it is back before the second check, and no unclean election happens.
  */
 export class PeriodicChanges {
   #nextMs: number | undefined;
@@ -53,7 +53,7 @@ function findChanges(image: MetadataImage): readonly PartitionChanged[] {
   const isBalanced = configValue(image, { scope: 'cluster' }, 'auto.leader.rebalance.enable') === 'true';
   const directories = new Map([...image.brokers.values()].map((broker) => [broker.brokerId, broker.directories]));
   return changesOf(image, (topic, partition) => {
-    // Nearly all partitions need no change, and this check is much faster than the checks below.
+    // Most partitions need no change. This fast check skips the slower checks below for them.
     if (isUnchanged(partition, directories)) return undefined;
     const { leader } = partition;
     if (leader === undefined)

@@ -183,8 +183,9 @@ function placeReplicas(replicas: readonly PlacedReplica[], revision: LogIndex): 
 }
 
 /**
- * Sets `placedAt` of new replicas to the revision. All other replicas keep their `placedAt` from the image, because the
- * value in the record may be wrong. The controller may create a record before it knows the log index of the placement.
+ * Sets `placedAt` of new replicas to the revision. All other replicas keep their `placedAt` from the image. The value
+ * in the record may be wrong, because the controller may create a record before it knows the log index of an earlier
+ * placement.
  */
 function changeReplicas(
   before: readonly Replica[],
@@ -229,7 +230,10 @@ function applyChange(before: PartitionImage, change: PartitionChanged, revision:
   return after;
 }
 
-/** The limit of the request cache must be the same on all nodes, because the cached requests are part of the image. */
+/**
+ * The cached requests are part of the image, and all nodes must have the same image. The limit of the request cache
+ * must therefore be the same on all nodes.
+ */
 export interface RequestCacheLimits {
   readonly rememberedRequestsMax: number;
 }
@@ -405,8 +409,8 @@ export class MetadataReplay {
   }
 
   #removeBroker(brokerId: BrokerId): void {
-    // Replica counts are normally updated at the end of a replay. This broker's count is updated now, because earlier
-    // records of the replay may have moved its remaining replicas away.
+    // Replica counts are normally updated at the end of a replay. The assertion below needs this broker's count now,
+    // and earlier records of the replay may have moved its last replicas away.
     this.#addLoad(brokerId, this.#topics.takeLoad(brokerId));
     const { replicaCount } = this.#mustGetBroker(brokerId);
     assert(replicaCount === 0, 'M5: only a broker without replicas may be removed', { brokerId, replicaCount });

@@ -1,8 +1,8 @@
 /**
  * The uncommitted image: the committed image together with all decided batches that are not committed yet.
  *
- * The controller checks commands against this image, so a command does not wait for the disk writes of earlier
- * commands.
+ * The controller checks commands against this image. A command therefore sees the effects of earlier commands without
+ * waiting for their disk writes.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { nextIndex, type LogIndex } from '../base/positions.ts';
@@ -101,8 +101,8 @@ interface OwnedBatch extends PendingBatch {
 /**
  * Contains the batches that are not committed yet, and the image that includes them. When a batch fails, this class
  * also removes all later batches, because they depend on the failed batch. Broker epochs and some other ids are log
- * indexes. A log entry can get an unexpected index, for example after a voter change. In that case, the class rebuilds
- * the image with the correct ids.
+ * indexes. A log entry can get an unexpected index, for example after a voter change. If that happens, the class
+ * rebuilds the image with the correct ids.
  */
 export class UncommittedImage {
   #image: MetadataImage;
@@ -219,8 +219,8 @@ export class UncommittedImage {
   }
 
   /**
-   * Builds the image again from the committed image and the pending batches. The method skips pending batches that are
-   * already in the committed image. The driver has not reported these batches as committed yet.
+   * Builds the image again from the committed image and the pending batches. A pending batch can be in the committed
+   * image before the driver reports it as committed. The method skips such a batch.
    */
   #rebuild(committed: MetadataImage): void {
     const replay = new MetadataReplay(committed, this.#limits);

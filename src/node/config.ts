@@ -99,7 +99,7 @@ export interface NodeConfig {
   readonly maintenanceRates: MaintenanceRates;
   /** The broker rejects new records if the disk has less free space than this value. */
   readonly diskReserveBytes: number;
-  /** Limits for partitions. Only simulations set this field: small limits are reached sooner. */
+  /** Limits for partitions. Only simulations set this field. They use small limits, which they can reach quickly. */
   readonly partitionLimits?: Partial<PartitionLimits>;
   /**
    * If true, the node creates a missing topic when a client first uses it. If the config `auto.create.topics.enable` is

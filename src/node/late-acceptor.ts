@@ -1,6 +1,6 @@
 /**
- * Accepts streams before the code that handles them is loaded. A node spends most of its startup time loading code, so
- * it loads the Kafka code only when the first Kafka client connects.
+ * Accepts streams before the code that handles them is loaded. A node spends most of its startup time loading code. To
+ * start faster, it loads the Kafka code only when the first Kafka client connects.
  */
 import { EarlyEvents } from '../api/server/early-events.ts';
 import { statusOf } from '../base/status.ts';

@@ -74,7 +74,7 @@ interface BrokerQuorumAccess {
 export interface NodeStart {
   /**
    * Accepts Kafka clients. If this function is missing, the node loads `kafka/connection.ts` when the first client
-   * connects. Simulations pass the function, because loading the file takes real time instead of simulated time.
+   * connects. Simulations pass the function, because they cannot control the real time that loading a file takes.
    */
   readonly acceptKafka?: typeof acceptKafkaClients;
   readonly ports: NodePorts;
@@ -354,8 +354,8 @@ class Node implements RunningNode {
   async stop(graceMs: number): Promise<void> {
     assert(!this.#isStopping, 'a node must not be stopped twice');
     this.#isStopping = true;
-    // The health status changes before the node closes open calls, so that load balancers stop sending requests in
-    // time.
+    // The health status changes before the node closes open calls, so that load balancers have time to stop sending
+    // requests.
     this.#health.setAll('not-serving');
     // The broker stops before the other parts of the node, because it needs these parts to transfer its leaderships.
     await (await this.#starting)?.stop();

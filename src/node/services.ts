@@ -34,7 +34,7 @@ import type { QuorumDescription } from '../quorum/client.ts';
 import type { HealthFinding } from '../wire/api/cluster.ts';
 import type { ServerInfo } from '../wire/api/metadata.ts';
 
-/** A node starts in less than a second, so clients can retry soon. */
+/** A node starts in less than a second, so clients can retry after a short delay. */
 export const nodeStarting: ApiProblem = {
   error: 'node-starting',
   message: 'this node is starting; retry',

@@ -50,8 +50,8 @@ export function onProduce(core: PartitionCore, event: ProduceEvent): void {
     return problem === undefined ? append(core, role, event) : reject(problem);
   }
   const sequence = batch.producer === undefined ? undefined : core.producers.check(batch.producer);
-  // The leader first checks whether the batch is a duplicate. The log already contains the records of a duplicate, so
-  // the response must not be an error that means "nothing was written".
+  // The leader first checks whether the batch is a duplicate. The errors below mean "nothing was written". They would
+  // be wrong for a duplicate, because its records are already in the log.
   if (sequence?.type === 'duplicate') return answerDuplicate(core, role, event, sequence.batch);
   const unverified = batch.isTransactional ? findTransactionProblem(core, event) : undefined;
   if (unverified !== undefined) return reject(unverified);

@@ -24,8 +24,8 @@ import { idle, type PartitionRole } from './roles.ts';
 export interface DelayedFetch extends DelayedRequest {
   readonly event: FetchEvent;
   /**
-   * The fetch waits until the log has this number of committed bytes (`log.bytes`). The number is the sum of the bytes
-   * below the fetch offset and the requested minimum response size.
+   * The fetch waits until the log has this number of committed bytes (`log.bytes`). The number is a sum: the bytes
+   * below the fetch offset, plus the minimum response size that the client requested.
    */
   readonly bytesMin: number;
 }
@@ -137,8 +137,8 @@ export class PartitionCore {
   }
 
   /**
-   * The last stable offset is never below the log start offset, even if a deleted transaction seems to be open. A
-   * transaction seems to be open if its records are already deleted and an unclean election then removes its marker.
+   * The last stable offset is never below the log start offset, even if a deleted transaction seems to be open. This
+   * happens if an unclean election removes the marker of a transaction whose records are already deleted.
    */
   get lastStableOffset(): Offset {
     const stable = this.producers.transactions.lastStableOffset(this.#highWatermark);
@@ -158,8 +158,8 @@ export class PartitionCore {
 
   /**
    * P11: after a possible loss, another leader must add this replica to the in-sync replicas again. Only then is the
-   * replica known to have all committed records. If no other replica has led after the loss, the in-sync list proves
-   * nothing: the controller may not know about the loss yet.
+   * replica known to have all committed records. It is not enough that the replica is still in the in-sync list,
+   * because the controller may not know about the loss yet.
    */
   clearLossOnRejoin({ inSync, leader }: PartitionMetadata): void {
     if (this.possibleLoss === undefined || leader === this.brokerId) return;
@@ -290,8 +290,8 @@ class LogStart {
   constructor({ logStartOffset, localLogStartOffset }: OpenedLog) {
     this.written = logStartOffset;
     this.proposed = logStartOffset;
-    // The committed log start offset is at least the local one, because brokers delete segments only below the
-    // committed offset. It must not exceed the stored log start offset.
+    // A broker deletes segments only below the committed log start offset, so the local log start offset counts as
+    // committed. However, `committed` must not exceed the stored log start offset.
     this.committed = localLogStartOffset < logStartOffset ? localLogStartOffset : logStartOffset;
   }
 

@@ -1,6 +1,6 @@
 /**
- * Requests that wait for an event or a deadline (Kafka: purgatory), and the timer of the core. `TickTimer` starts at
- * the first tick after `start()`, because only ticks carry the time.
+ * Requests that wait for an event or a deadline (Kafka: purgatory), and the timer of the core. The core has no clock,
+ * and learns the time only from ticks. A `TickTimer` therefore starts at the first tick after `start()`.
  */
 import { assert } from '../base/assert.ts';
 import { ClientShares } from '../base/client-shares.ts';
@@ -39,9 +39,9 @@ export class TickTimer {
   }
 
   /**
-   * Returns the time at which the timer needs a tick. A timer without a start time needs a tick soon. It does not
-   * request an immediate tick, because each message would then cause an extra tick. `nowMs` is the time of the last
-   * tick. After a period without ticks, the result can therefore be in the past.
+   * Returns the time at which the timer needs a tick. After `start()`, the timer needs a tick soon to get its start
+   * time. It does not request an immediate tick, because each message would then cause an extra tick. `nowMs` is the
+   * time of the last tick. After a period without ticks, the result can therefore be in the past.
    */
   dueMs(nowMs: number, timeoutMs: number): number {
     if (this.#startedMs === undefined) return Infinity;
@@ -100,7 +100,7 @@ export class DelayedRequests<Request extends DelayedRequest> {
   }
 }
 
-// The produce requests whose batches are appended but not yet acknowledged. Requests with `acks=all` wait for the high
+// The produce requests that wait for an acknowledgement after the append. Requests with `acks=all` wait for the high
 // watermark, and requests with `acks=leader` wait for the written offset. Each queue acknowledges its requests in the
 // order of their arrival. A retry of an old batch therefore waits for all earlier requests in its queue.
 
@@ -130,8 +130,8 @@ export class DelayedProduces {
   }
 
   /**
-   * Returns true if the client may add a request. The number of free entries must exceed the number of this client's
-   * entries. One client can therefore use at most half of the queue.
+   * Returns true if the client may add a request. The queue must have more free entries than this client already uses.
+   * One client can therefore use at most half of the queue.
    */
   hasRoomFor(client: string | undefined): boolean {
     const free = this.#countMax - this.count;

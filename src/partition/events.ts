@@ -230,8 +230,8 @@ export type TransactionProblem =
   /** The transaction of an earlier producer epoch has not ended in this partition yet. */
   | { readonly type: 'transaction-ending' }
   /**
-   * This partition already contains a marker from a later coordinator, so the new marker must come from a replaced
-   * coordinator.
+   * This partition already contains a marker with a higher coordinator epoch. The sender of the new marker is therefore
+   * no longer the coordinator.
    */
   | { readonly type: 'fenced-coordinator'; readonly coordinatorEpoch: number }
   /**

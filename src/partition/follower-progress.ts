@@ -49,7 +49,10 @@ export class FollowerProgress {
    */
   readonly unreachableTimer = new TickTimer();
   #attachesSinceProgress = 0;
-  /** While the follower has not confirmed all offsets, this timer measures the wait for its next message. */
+  /**
+   * Measures how long the leader has waited for the follower's next message. The timer stops when the follower has
+   * confirmed all records, the high watermark and the log start offset.
+   */
   readonly replyTimer = new TickTimer();
 
   constructor(replica: ReplicaMetadata) {
@@ -118,7 +121,7 @@ export class FollowerProgress {
 
   /**
    * Stores the offsets that the follower has confirmed. A progress message contains absolute offsets and the total
-   * credit of the session. A late message therefore does not change the state.
+   * credit of the session. These values only increase, so a late message does not change the state.
    */
   confirm({ written, durable, logStartOffset, highWatermark, creditBytes }: ProgressMessage): void {
     const { session, confirmed } = this;
@@ -154,8 +157,8 @@ export class FollowerProgress {
       this.#lagOffset = logEndOffset;
       this.lagTimer.start();
     }
-    // If a follower attaches repeatedly, its messages reach the leader, but the replies are probably lost. The leader
-    // therefore treats this follower as unreachable.
+    // If a follower attaches repeatedly, its messages reach the leader, but the leader's replies are probably lost. The
+    // leader therefore treats this follower as unreachable.
     if (this.session !== undefined && this.#attachesSinceProgress <= 1) this.unreachableTimer.stop();
     else if (!this.unreachableTimer.isRunning) this.unreachableTimer.start();
   }

@@ -157,12 +157,13 @@ function appendPushed(core: PartitionCore, role: FollowerRole, push: PushMessage
     core.producers.replay(batch);
     appended.push(batch);
   }
-  // P8: a follower that lacks committed records cannot join the in-sync replicas, so its flush is not urgent.
+  // P8: a follower that lacks committed records cannot join the in-sync replicas yet. No write waits for this follower,
+  // so its flush is not urgent.
   const awaited = push.highWatermark > push.nextOffset ? 'more' : 'durable';
   if (appended.length > 0) core.emit({ type: 'append', batches: appended, awaited });
   if (appended.length === push.batches.length && log.logEndOffset === push.nextOffset) return true;
   core.emit({ type: 'push-refused', from: role.leader, logEndOffset: log.logEndOffset });
-  // The follower waits before it attaches again, because the leader may read the same invalid data again.
+  // The follower waits before it attaches again, because the leader may send the same invalid data again.
   role.phase = 'attaching';
   role.attachTimer.start();
   return false;
@@ -250,8 +251,8 @@ function discardFrom(core: PartitionCore, role: FollowerRole, end: Offset): void
 
 /**
  * Sends a progress message to the leader if necessary. This function runs last in a step, so that a single message
- * reports all changes of the step. If a change cannot advance the high watermark, the follower reports it only with the
- * next progress message.
+ * reports all changes of the step. A change that cannot advance the high watermark may wait until a later progress
+ * message.
  */
 function reportProgress(core: PartitionCore, role: FollowerRole): void {
   const { log, highWatermark, logStart, limits, metadata } = core;

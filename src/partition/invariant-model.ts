@@ -51,7 +51,7 @@ export class CommittedHistory {
   }
 
   /**
-   * Returns true if the batch was committed in the given leader epoch or earlier. A follower of that epoch's leader may
+   * Returns true if the batch was committed in the given leader epoch or earlier. A follower in the given epoch may
    * truncate a batch that was committed only in a later epoch.
    */
   isCommittedUpTo(epoch: LeaderEpoch | undefined, batch: AssignedBatch): boolean {

@@ -296,8 +296,8 @@ export class PartitionClusterInvariants {
   #checkCommitted(view: PartitionView, model: DurableLogModel): void {
     const { highWatermark, leaderEpoch } = view;
     const { history } = this;
-    // A clean election chooses only a replica with all committed records. The high watermark that this leader had
-    // before its election is therefore still valid.
+    // A clean election chooses only a replica with all committed records. This leader's high watermark from before the
+    // election is therefore still valid.
     const isLeading = view.role === 'leader' && !view.isRecovering;
     if (history.isOutdated(isLeading ? leaderEpoch : view.highWatermarkEpoch)) return;
     const facts = (): Facts => ({ broker: view.brokerId, highWatermark, committed: history.end });
@@ -352,7 +352,8 @@ export class PartitionClusterInvariants {
     const request = produces.get(requestId);
     assert(request !== undefined, 'P17: a request must be answered only once', () => ({ requestId }));
     produces.delete(requestId);
-    // The request may be a retry of a batch that was deleted before this replica could copy it.
+    // The request may be a retry of an old batch. If that batch was deleted before this replica could copy it, only the
+    // history contains it.
     const batch = findBatch(model.state.batches, baseOffset) ?? findBatch(this.history.batches, baseOffset);
     const { producer, offsetCount } = request.batch;
     const facts = (): Facts => ({ broker: view.brokerId, requestId, baseOffset, producer, found: batch?.producer });

@@ -60,9 +60,9 @@ export function becomeLeader(core: PartitionCore, metadata: PartitionMetadata): 
 }
 
 /**
- * Returns true if another replica may have the records that this log has lost. If the only possible loss is the end of
- * an interrupted write, only electable replicas count. Without this exception, an interrupted write could leave the
- * partition without a leader forever.
+ * Returns true if another replica may have the records that this log has lost. If the log can have lost only the end of
+ * an interrupted write, the function considers only electable replicas. Without this exception, an interrupted write
+ * could leave the partition without a leader forever.
  */
 function mayOtherReplicasHold(
   { brokerId }: PartitionCore,
@@ -167,8 +167,8 @@ function updateFollowerState(
 }
 
 /**
- * A follower may have a higher log start offset than this leader, because an earlier leader proposed that offset. The
- * stored log start offset of a follower never decreases, so this leader proposes the same offset.
+ * A follower may have a higher log start offset than this leader, because an earlier leader proposed that offset. A
+ * follower cannot lower its stored log start offset, so this leader proposes the higher offset too.
  */
 function proposeLogStart(core: PartitionCore, role: LeaderRole): void {
   for (const { confirmed } of role.isEstablished ? role.followers.values() : [])
@@ -417,8 +417,8 @@ function updateInSync(core: PartitionCore, role: LeaderRole): void {
   const wanted = metadata.replicas.filter(({ brokerId }) => shouldBeInSync(core, role, brokerId));
   const isSame = wanted.length === committed.length && wanted.every(({ brokerId }) => committed.includes(brokerId));
   // The controller may have accepted an earlier proposal although no answer arrived. The proposed replicas therefore
-  // count for the high watermark until the partition epoch changes. To change that epoch, the leader sends another
-  // proposal.
+  // count for the high watermark until the partition epoch changes. To get a new partition epoch, the leader sends
+  // another proposal, even with the same replicas.
   if (isSame && !role.inSync.hasUncertainMembers) return;
   const members = wanted.map(({ brokerId }) => brokerId);
   proposeInSync(core, role, metadata, members);
@@ -471,8 +471,8 @@ function canJoinInSync(core: PartitionCore, role: LeaderRole, progress: Follower
   const position = progress.offsetFor(metadata.durability);
   if (confirmed === undefined || position === undefined || !replica.isActive) return false;
   if (position < highWatermark || position < role.epochStartOffset) return false;
-  // An earlier leader may have committed a log start offset above the `logStart.committed` of a new leader. The
-  // function therefore also checks `logStartAtElection`.
+  // On a new leader, `logStart.committed` can be too low, because an earlier leader may have committed a higher log
+  // start offset. The function therefore also checks `logStartAtElection`.
   return confirmed.logStartOffset >= logStart.committed && confirmed.logStartOffset >= role.logStartAtElection;
 }
 
@@ -508,8 +508,8 @@ function recover(core: PartitionCore, role: LeaderRole, recovery: LeaderRecovery
 
 /**
  * Returns the first offset at which committed records may be lost. If this replica missed an earlier unclean election,
- * its whole log may differ from the log of that election's winner. In that case, the function returns the start of the
- * log.
+ * its whole log may differ from the log of the leader that was elected then. In that case, the function returns the
+ * start of the log.
  */
 function firstUncertainOffset(core: PartitionCore, { previousUncleanEpoch }: PartitionMetadata): Offset {
   const isOutdated = previousUncleanEpoch !== undefined && previousUncleanEpoch > (core.highWatermarkEpoch ?? -1);

@@ -187,7 +187,7 @@ class CumulativeBytes {
     const first = this.#marks[0];
     if (last === undefined || first === undefined || first === last) return;
     const at = this.#marks.indexOf(last);
-    // This method removes many marks at once, because each removal copies the rest of the list.
+    // Each removal copies the rest of the list. To save time, this method waits until it can remove many marks at once.
     if (at >= marksMax / 4 || at === this.#marks.length - 1) this.#marks.splice(0, at);
   }
 
@@ -210,8 +210,8 @@ class CumulativeBytes {
 
 // Finds the offset where two logs diverge (KIP-101, KIP-279, KIP-320). Each exchange between follower and leader
 // removes at least one epoch from the follower's log, so the number of exchanges is limited. High watermarks cannot
-// show where logs diverge: a follower learns a new high watermark only after the leader has acknowledged the records
-// below it.
+// show where logs diverge: the high watermark of a follower lags behind, so the leader may already have acknowledged
+// records above it.
 
 export type LocalLog = Pick<ReplicaLog, 'epochs' | 'localLogStartOffset' | 'logEndOffset'>;
 

@@ -1,7 +1,7 @@
 /**
  * Messages between replicas, and the frames and requests that carry them between brokers. Replicas ignore messages from
- * other sessions, so a lost, repeated or late message causes only a delay. Progress messages contain absolute offsets,
- * so a repeated progress message changes nothing.
+ * other sessions. A lost, repeated or late message causes only a delay. Progress messages contain absolute offsets, so
+ * a repeated progress message changes nothing.
  */
 import type { BrokerId, ClusterId, DirectoryId, TopicIdPartition } from '../base/ids.ts';
 import type { BrokerEpoch, LeaderEpoch, LogIndex, Offset } from '../base/positions.ts';
@@ -30,7 +30,7 @@ export interface AttachMessage extends ReplicationSession {
 }
 
 /**
- * Leader to follower: the logs diverge. `epoch` is the leader's latest epoch that is less than or equal to the
+ * Leader to follower: the logs diverge. `epoch` is the highest epoch in the leader's log that does not exceed the
  * follower's last epoch. `end` is the end offset of `epoch` (KIP-279).
  */
 export interface DivergedMessage extends ReplicationSession {

@@ -85,8 +85,8 @@ export function isFragile(metadata: PartitionMetadata): boolean {
 }
 
 /**
- * Compares new metadata with the previous metadata. The quorum has committed the new metadata, so invalid metadata is a
- * bug.
+ * Compares new metadata with the previous metadata. The controller has already validated the new metadata, so invalid
+ * metadata is a bug.
  */
 export function assertValidSuccessor(before: PartitionMetadata | undefined, after: PartitionMetadata): void {
   const facts = (): Record<string, unknown> => ({ before, after });

@@ -18,8 +18,8 @@ export interface PartitionLimits {
   readonly attachRetryMs: number;
   readonly replicaLagMsMax: number;
   /**
-   * The leader removes a follower from the in-sync replicas when the follower has been unreachable for this time. The
-   * time is shorter than `replicaLagMsMax`, because every produce request waits for the unreachable follower.
+   * The leader removes a follower from the in-sync replicas when the follower has been unreachable for this time. Until
+   * then, every produce request waits for this follower. The time is therefore shorter than `replicaLagMsMax`.
    */
   readonly unreachableMsMax: number;
   readonly inSyncRetryMs: number;

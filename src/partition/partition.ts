@@ -134,8 +134,8 @@ function onRepaired(core: PartitionCore, { epochs, producers }: EventOf<'repaire
 }
 
 /**
- * P9: truncates the log at the first batch that the leader does not have, because this batch was not committed. Unlike
- * a healthy follower, a damaged replica cannot use the normal comparison with the leader's log.
+ * P9: truncates the log at the first batch that the leader does not have, because this batch was not committed. A
+ * healthy follower finds this offset when it attaches to the leader, but a damaged replica does not attach.
  */
 function truncateDamage(core: PartitionCore, { from, leaderEpoch }: EventOf<'damage-diverged'>): void {
   const { log, metadata } = core;
@@ -192,7 +192,8 @@ function onMetadata(core: PartitionCore, metadata: PartitionMetadata): void {
 function updateRole(core: PartitionCore): void {
   const { metadata } = core;
   const isHere = metadata !== undefined && findReplica(metadata, core.brokerId)?.placedAt === core.placedAt;
-  // A new election ends the failure, and decides again whether this replica may lead.
+  // A new leader epoch ends the failure `lost-records`. If this replica is elected again, it checks again whether it
+  // may lead.
   if (core.failure === 'lost-records' && metadata !== undefined && metadata.leaderEpoch > (core.fencedEpoch ?? -1))
     core.failure = undefined;
   if (core.failure === 'damaged' && metadata !== undefined && isOnlyReplica(metadata, core.brokerId))
@@ -232,7 +233,7 @@ function onLinkLost(core: PartitionCore, broker: BrokerId): void {
   const { role } = core;
   core.dropEarlyAttach(broker);
   if (role.name === 'leader') role.followers.get(broker)?.endSession();
-  // A follower that is already attaching must attach again, because the leader ends the replication session when the
-  // connection ends.
+  // When the connection ends, the leader ends the replication session. The follower must therefore attach again, even
+  // if it is already attaching.
   if (role.name === 'follower' && role.leader === broker && role.phase !== 'truncating') attach(core, role);
 }

@@ -4,11 +4,11 @@
  * The producer table depends only on the batches of the log and their order. The producer table includes uncommitted
  * batches, and is rebuilt when the log is truncated.
  *
- * A full table evicts the producer that has been idle for the longest time. An evicted producer may still retry, and
- * the log must not contain a batch twice. The table therefore keeps the greatest id and the greatest epoch of all
- * evicted producers. The first batch of an unknown producer must have a greater id or a greater epoch (I6). After an
- * eviction, some Kafka clients keep their producer id and continue with the next epoch. A producer with an open
- * transaction is never evicted.
+ * A full table evicts the producer that has been idle for the longest time. An evicted producer may still retry a
+ * batch, and the leader must not write it twice. To recognise such retries, the table keeps the greatest id and the
+ * greatest epoch of all evicted producers. The first batch of an unknown producer must have a greater id or a greater
+ * epoch (I6). After an eviction, some Kafka clients keep their producer id and continue with the next epoch. A producer
+ * with an open transaction is never evicted.
  */
 import { assert } from '../base/assert.ts';
 import { producerId, type ProducerId } from '../base/ids.ts';
@@ -165,8 +165,8 @@ export class ProducerSequences {
   }
 
   /**
-   * Returns the least recently active producer in epoch 0. After its eviction, it can continue in epoch 1. Producers in
-   * later epochs are chosen only if they fill half of the table.
+   * Among the producers with epoch 0, returns the one that has been idle for the longest time. After its eviction, this
+   * producer can continue in epoch 1. Producers in later epochs are chosen only if they fill half of the table.
    */
   #findOldest(): ProducerState | undefined {
     let oldest: ProducerState | undefined;

@@ -72,9 +72,9 @@ export const idle: IdleRole = { name: 'idle' };
  * The in-sync replicas, as the leader knows them. `committed` is the list in the metadata. `maximal` also contains the
  * replicas that the leader has proposed to add, because the controller may already have accepted the proposal.
  *
- * A proposed replica therefore counts for the high watermark until the leader receives a new partition epoch. If the
- * controller rejects the proposal, the leader removes the proposed replicas from `maximal` immediately. Exception: they
- * stay if the outcome of an earlier proposal is unknown.
+ * The high watermark therefore also waits for a proposed replica, until the leader receives a new partition epoch. If
+ * the controller rejects the proposal, the leader removes the proposed replicas from `maximal` immediately. Exception:
+ * they stay if the outcome of an earlier proposal is unknown.
  */
 export class InSyncReplicas {
   #committed: readonly BrokerId[];
@@ -104,7 +104,7 @@ export class InSyncReplicas {
     return this.#inFlight === undefined && !this.retryTimer.isRunning;
   }
 
-  /** True if proposed replicas count for the high watermark although no proposal is in flight. */
+  /** True if the high watermark still waits for proposed replicas, although no proposal is in flight. */
   get hasUncertainMembers(): boolean {
     return this.#inFlight === undefined && this.#proposed.size > 0;
   }

@@ -71,9 +71,9 @@ export class PartitionTransactions {
     for (const transaction of open) this.#open.set(transaction.producerId, transaction);
     this.#ended = [...ended];
     this.#aborted = [...aborted];
-    // A stored table does not contain `missingBelow`. If the table is at least half full, some transactions may have
-    // been removed before the table was stored. The markers of the removed transactions are below the first remaining
-    // marker.
+    // A stored table does not contain `missingBelow`. A full table removes its older half. If the stored table is at
+    // least half full, it may therefore lack older transactions. The markers of the removed transactions are below the
+    // first remaining marker.
     if (this.abortedCount >= abortedMax / 2) this.#missingBelow = this.#abortedAt(0)[2];
   }
 
@@ -155,8 +155,8 @@ export class PartitionTransactions {
   }
 
   /**
-   * Returns the highest coordinator epoch in the markers of a group of producers. The group consists of all producers
-   * that use the same partition of `__transactions` as this producer.
+   * Finds the partition of `__transactions` that this producer uses. Returns the highest coordinator epoch in the
+   * markers from the coordinators of that partition.
    */
   coordinatorEpochOf(producer: ProducerId): number {
     return this.#coordinatorEpochs[coordinatorPartitionOf(producer)] ?? 0;

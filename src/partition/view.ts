@@ -49,7 +49,10 @@ export class PartitionView {
     return this.#core.metadata;
   }
 
-  /** State for the next core. It is needed when the broker reopens the log without registering again. */
+  /**
+   * The state that this core passes to the next core. The next core needs this state if the broker reopens the log
+   * without a new registration.
+   */
   get reopenState(): ReopenedLog {
     const { fencedEpoch, session, possibleLoss, role } = this.#core;
     // The driver may read this state after the log has failed, but before the core receives `log-failed`.
@@ -106,8 +109,8 @@ export class PartitionView {
   }
 
   /**
-   * Returns the end offset of a leader epoch. If a consumer has read beyond this offset, it knows that the log was
-   * truncated (KIP-320).
+   * Returns the end offset of a leader epoch. If a consumer has read records of this epoch beyond this offset, the
+   * consumer knows that the log was truncated (KIP-320).
    */
   endOfEpoch(epoch: LeaderEpoch): EpochEnd | undefined {
     return this.#core.log.epochs.endOf(epoch, this.#core.log.logEndOffset);

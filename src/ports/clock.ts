@@ -6,8 +6,7 @@ export interface Clock {
   /** Use the monotonic clock for intervals and deadlines. */
   monotonicMs(): number;
   /**
-   * The wall clock may jump by years in both directions. Use the wall clock only for timestamps, but never for
-   * decisions.
+   * The wall clock may jump by years in both directions. Use the wall clock only for timestamps, never for decisions.
    */
   wallMs(): number;
   /** Calls `action` after the delay. Even if the delay is 0, `action` runs in a later turn of the event loop. */
@@ -20,7 +19,7 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Cores must not use this function, because they receive the time with their events. */
+/** Cores must not use this function. They have no clock, and receive the time with their events. */
 export function delay(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => {
     clock.callAfterMs(delayMs, resolve);

@@ -48,9 +48,9 @@ export interface Disk {
   syncFolder(folder: string): Promise<void>;
   freeBytes(): Promise<number>;
   /**
-   * Returns an id that changes with every boot of the machine, or undefined if the system has no such id. Until the
-   * next boot, a new process can read all data that other processes have written, even unsynced data. Exception: after
-   * a failed sync, some of this data may be missing.
+   * Returns an id that changes with every boot of the machine, or undefined if the system has no such id. While the id
+   * stays the same, a new process can read all written data, even unsynced data. Exception: after a failed sync, some
+   * unsynced data may be missing.
    */
   bootId(): Promise<string | undefined>;
   /** Locks the folder until the returned function is called or the process ends. */

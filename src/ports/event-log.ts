@@ -40,7 +40,7 @@ export class LimitedWarnings {
 
   /**
    * `wanted` is the reason of the warning. The reason must not contain text from clients that have not logged in.
-   * Otherwise, a client could send many different texts, and the limit would suppress other warnings.
+   * Otherwise, a client could send many different texts, fill all `reasonsMax` places, and so hide other warnings.
    */
   emit(wanted: string, sentence: string, facts: Facts): void {
     const nowMs = this.#nowMs();

@@ -4,8 +4,8 @@
  * A stream transfers messages in order in both directions, like a gRPC call.
  *
  * Flow control: `send` never waits. While `creditBytes` is positive, the sender may send one more message of any
- * allowed size. Without positive credit, the sender must wait for `onCredit`. The receiver returns credit when it
- * releases received bytes, so a slow reader uses no more memory than its window.
+ * allowed size. Without positive credit, the sender must wait for `onCredit`. The sender gets credit back only when the
+ * receiver releases the received bytes. A slow receiver therefore uses no more memory than its window (`windowBytes`).
  *
  * Ownership: the bytes of a sent message belong to the stream. The sender must not change these bytes until the reply
  * to the message arrives. The bytes of a received message belong to the handler, which may keep or change them.
@@ -90,7 +90,7 @@ export interface IncomingStream {
   readonly peer: string;
   /** The verified identity of the client; undefined if the listener has no TLS. */
   readonly identity: Identity | undefined;
-  /** Host and port to which the client connected, as the client wrote them. */
+  /** Host and port of the server, exactly as the client specified them. */
   readonly authority: string;
   /** Remaining milliseconds until the deadline of the caller; undefined if the call has no deadline. */
   readonly deadlineMs: number | undefined;

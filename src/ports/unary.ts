@@ -43,8 +43,8 @@ export function callUnary(
 }
 
 /**
- * The reason with which the signal `closed` aborts. The default reason is an Error with a stack trace, which takes too
- * long to create.
+ * The abort reason of the signal `closed`. The default reason is an Error with a stack trace, which takes too long to
+ * create.
  */
 const callClosed = 'the call is closed';
 

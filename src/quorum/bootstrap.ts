@@ -92,8 +92,8 @@ export interface BootstrapDriverOptions {
 export const bootstrapRetryMs = 50;
 const introduceTimeoutMs = 1000;
 /**
- * If voters are still missing after this time, the driver logs a warning. Voters that start together need less time to
- * create the cluster, so they cause no warning.
+ * If voters are still missing after this time, the driver logs a warning. If all voters start together, they create the
+ * cluster before this time has passed.
  */
 const reportMissingAfterMs = 3000;
 

@@ -25,7 +25,7 @@ export const requestsWaitingMax = 4096;
 type Handle = (ownedRequest: Uint8Array, sender: IncomingStream) => Promise<Result<OwnedParts, Status>>;
 
 /**
- * Answers the requests of a stream in order. The number of pending requests is limited, because each request uses
+ * Answers the requests of a stream in order. The number of pending requests is limited, because each request holds
  * flow-control credit until its response is sent. If a request fails, the voter closes the stream with the error. In
  * that case, the sender does not know the outcome of the later requests.
  */
@@ -151,8 +151,8 @@ function acceptObservers(options: FollowServiceOptions): StreamAcceptor {
 
 /**
  * Sends the metadata log to an observer. If the log no longer contains the first requested entry, the stream starts
- * with a snapshot. A voter without a leader closes the stream, because the voter may be disconnected from the other
- * voters.
+ * with a snapshot. A voter without a leader closes the stream. Such a voter may be disconnected from the quorum, so its
+ * log may be outdated.
  */
 class ObserverStream implements StreamHandlers {
   readonly #options: FollowServiceOptions;

@@ -57,8 +57,8 @@ const pendingMax = 8192;
 /** While the log writes one batch, the controller can send the next batch to the log. */
 const proposedMax = 2;
 /**
- * The event queue has room for more than `pendingMax` requests. The event that reports a loss of leadership therefore
- * always fits.
+ * At most `pendingMax` requests are pending, and the event queue is larger than that. The queue therefore always has
+ * room for the event that reports a loss of leadership.
  */
 const limits: DriverLimits = { ...driverLimitsDefault, eventsWaitingMax: 16_384, effectsInFlightMax: 4 * pendingMax };
 
@@ -168,7 +168,7 @@ export class ControllerDriver implements LeaderOnlyService {
       case 'propose': {
         const { batchId, batch } = effect;
         const ownedBytes = batchCodec.encode(batch);
-        // After the commit, an unreadable entry would stop all nodes, and again at each start.
+        // If an unreadable entry were committed, all nodes would stop. They would stop again after every restart.
         const decoded = batchCodec.decode(ownedBytes);
         assert(decoded.ok, 'the controller must propose only entries that nodes can read', () => ({ ...decoded }));
         return quorum

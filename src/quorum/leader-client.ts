@@ -29,8 +29,8 @@ export interface LeaderClientOptions {
 /** Delay between two attempts while the quorum has no leader. */
 const retryMs = 50;
 /**
- * A linearizable read fails if the quorum stays without a leader for this long. The limit is short, so that the client
- * still has time to repeat the read with the consistency `local`.
+ * A linearizable read fails if the quorum has no leader for this time. The limit is short, so that the client still has
+ * time to repeat the read with the consistency `local`.
  */
 const leaderlessReadMsMax = 2_000;
 
@@ -132,8 +132,8 @@ export class LeaderClient {
 }
 
 /**
- * Returns the reply to a request after an earlier attempt had an unknown outcome. That attempt may still take effect.
- * Unless the last attempt succeeded, the outcome of the request is therefore unknown, even after a refusal.
+ * Adjusts the reply to the last attempt when an earlier attempt had an unknown outcome. The earlier attempt may still
+ * take effect. If the last attempt did not succeed, the outcome of the request is therefore unknown.
  */
 function withUnknownOutcome(reply: LeaderReply): LeaderReply {
   return reply.type === 'done' ? { ...reply, followsUnknownOutcome: true } : outcomeUnknown;

@@ -76,8 +76,8 @@ export class MetadataStateMachine implements QuorumStateMachine {
   }
 
   /**
-   * A node stops if it does not support a feature level. Otherwise, its image would differ from the images of other
-   * nodes.
+   * A node stops if the metadata has a feature level that the node does not support. If the node continued, its image
+   * would differ from the images of other nodes.
    */
   #checkFeatures({ features }: MetadataImage): void {
     for (const [name, level] of features.entries()) {

@@ -397,7 +397,7 @@ export class MetadataObserver implements MetadataQuorum {
   #applyEntries(channel: Channel, entries: readonly Entry[]): void {
     let expected = nextIndex(this.image.revision);
     for (const { index } of entries) {
-      // The voter has skipped an entry, so the observer follows another voter.
+      // An entry is missing in the stream from this voter, so the observer switches to another voter.
       if (index !== expected) return this.#switchVoter(channel);
       expected = nextIndex(index);
     }

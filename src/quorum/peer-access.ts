@@ -2,7 +2,7 @@
  * Access control for the port that serves other nodes. This file defines the roles that each service requires, and the
  * commands that each node may send.
  *
- * A voter can write any metadata when it leads the quorum, so the commands of a voter are not restricted. A node
+ * The commands of a voter are not restricted, because a voter could write any metadata as the leader anyway. A node
  * without the role `quorum` can send commands about its own broker, and commands that its clients have requested.
  * Without TLS, the port is open only to processes of this machine, and there are no restrictions.
  */
@@ -47,9 +47,9 @@ function restricted(method: string, accept: StreamAcceptor): StreamAcceptor {
 }
 
 /**
- * A node with the role `quorum` can send every command. The table applies to all other nodes. With the value `broker`,
- * only the broker named in the command can send it. With the value `user`, every node can send it, because each node
- * forwards the commands of its users.
+ * A node with the role `quorum` can send every command. The table applies to all other nodes. If the value is `broker`,
+ * a broker can send the command only about itself. If the value is `user`, every node can send the command, because
+ * each node forwards the commands of its users.
  */
 const senders: Readonly<Record<MetadataCommand['type'], 'broker' | 'user'>> = {
   'create-topic': 'user',

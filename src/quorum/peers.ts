@@ -62,8 +62,8 @@ interface OpenStream {
 /**
  * A stream of messages to another voter (peer). Raft tolerates lost messages better than late messages, so the stream
  * drops messages while the peer is slow or unreachable. If the peer acknowledges no message for `ackTimeoutMs`, this
- * voter opens a new connection. The timeout is needed because the network can drop messages in only one direction, and
- * such a connection looks intact to the sender.
+ * voter opens a new connection. The timeout is needed because the network may fail in only one direction. Such a
+ * connection looks intact to the sender.
  */
 class PeerStream {
   readonly #options: PeerStreamOptions;
@@ -325,7 +325,7 @@ export class PeerAcceptor {
 
   #refuse(stream: AcceptedStream, incoming: IncomingStream, why: string): void {
     // The acceptor reports a refusal only once per host. It ignores the port, because a peer uses a different port for
-    // each attempt. Otherwise, the number of reports would soon reach its limit.
+    // each attempt. With one report per port, the acceptor would soon reach `refusedPeersMax`.
     const host = incoming.peer.slice(0, incoming.peer.lastIndexOf(':'));
     this.#reportOnce(`${host} unreadable`, { peer: incoming.peer, why });
     stream.close(statusOf('invalid-argument', `invalid stream between voters: ${why}`));

@@ -87,10 +87,10 @@ export interface RaftDriverOptions {
 
 /** Maximum number of ticks per heartbeat interval. A tick tells the core the current time. */
 const ticksPerHeartbeat = 4;
-/** The event queue is long, because many Raft messages can arrive at the same time. */
+/** The event queue has a high limit, because many Raft messages can arrive at the same time. */
 const limits: DriverLimits = { ...driverLimitsDefault, eventsWaitingMax: 16_384 };
 const loggedRejectionsMax = 256;
-/** Request id of a leadership transfer. Only one transfer runs at a time, so no other id is necessary. */
+/** Request id of a leadership transfer. Only one transfer runs at a time, so all transfers can use the same id. */
 const transferId = 0;
 
 const machineEffects: ReadonlySet<RaftEffect['type']> = new Set([
@@ -183,7 +183,7 @@ export class RaftDriver {
 
   /**
    * Tells the core the current time. The driver calls this method before it passes a message or a request to the core.
-   * An idle node therefore needs no regular ticks.
+   * The core thus has the current time for each event, and an idle node needs no regular ticks.
    */
   #submitTick(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -287,8 +287,8 @@ export class RaftDriver {
         return;
       case 'became-candidate': {
         const { term, isPreVote } = effect;
-        // A disconnected voter requests pre-votes twice per second. These messages have the level `debug`, so that they
-        // do not fill the event log.
+        // A disconnected voter requests pre-votes twice per second. The driver logs these requests at the level
+        // `debug`, so that they do not fill the event log.
         eventLog.emit(isPreVote ? 'debug' : 'info', 'requests votes', { term, isPreVote });
         return;
       }

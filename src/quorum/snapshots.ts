@@ -38,8 +38,8 @@ export interface SnapshotLimits {
   readonly entriesBetweenSnapshots: number;
   readonly bytesBetweenSnapshots: number;
   /**
-   * Number of entries that stay in the log although the snapshot includes them. With these entries, other voters can
-   * catch up without the snapshot.
+   * Number of entries that stay in the log although the snapshot includes them. A voter that is only slightly behind
+   * can catch up from these entries, without the snapshot.
    */
   readonly retainedEntries: number;
 }

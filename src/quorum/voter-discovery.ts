@@ -20,8 +20,8 @@ import { controlMethods } from './control-service.ts';
 const learnedMax = 16;
 
 /**
- * Selects the voter to which this node sends its requests. Every voter forwards requests to the leader. The first
- * endpoint is random, so that the load is spread over all voters.
+ * Selects the voter to which this node sends its requests. Every voter forwards requests to the leader. Each node
+ * starts with a random voter, so that the load is spread over all voters.
  */
 export class VoterSelector {
   readonly #network: Network;
@@ -107,8 +107,8 @@ const reportAfterMs = 3000;
 
 /**
  * Regularly requests a description of the quorum from a voter. The description contains the endpoints of all voters, so
- * one correct endpoint is enough. If no voter has answered recently, the monitor removes the leader from its last
- * description, because the leader may have changed.
+ * the configuration needs only one correct endpoint. If no voter has answered recently, the monitor removes the leader
+ * from its last description, because the leader may have changed.
  */
 export class QuorumMonitor {
   readonly #options: QuorumMonitorOptions;

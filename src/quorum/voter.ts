@@ -363,8 +363,8 @@ export class Voter implements QuorumClient {
     this.#stopping = true;
     await this.#listener?.close(0);
     await this.#bootstrap?.stop();
-    // The controller stops only when its proposals have ended, and the Raft driver ends them when it stops. This method
-    // therefore waits for the Raft driver before it waits for the controller.
+    // The controller can stop only after its pending proposals have ended. Stopping the Raft driver ends these
+    // proposals. This method therefore waits for the Raft driver before it waits for the controller.
     const controllerStopped = this.#membership?.controller.stop();
     await this.#membership?.driver.stop();
     await controllerStopped;

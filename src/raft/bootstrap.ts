@@ -15,10 +15,10 @@
  *
  * Reason for the second round: assume that the founder created a first voter set, and that its directory was wiped
  * later. In the first round, voter B can reply `fresh` to the new founder, restart, and then adopt the old set from
- * voter C. If the directory of C is wiped before C replies, C also replies `fresh`. With only one round, the founder
- * would now create a second cluster. The second round starts after all listed voters have replied. From that moment, no
- * voter can adopt a set from a wiped directory. In the second round, B therefore replies with the old set, and the new
- * founder adopts this set.
+ * voter C. If the directory of C is wiped before C replies to the new founder, C also replies `fresh`. With only one
+ * round, the founder would now create a second cluster. The second round starts after all listed voters have replied.
+ * From that moment, no voter can adopt a set from a wiped directory. In the second round, B therefore replies with the
+ * old set, and the new founder adopts this set.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { clusterId, type ClusterId, type DirectoryId, type VoterId } from '../base/ids.ts';
@@ -93,10 +93,7 @@ export interface ListedVoter {
 export interface IntroduceRequest {
   readonly voterId: VoterId;
   readonly directoryId: DirectoryId;
-  /**
-   * Ids of the voters in the configuration of the sender. If the lists of two voters differ, these voters do not create
-   * a cluster.
-   */
+  /** Ids of the voters in the configuration of the sender. Two voters with different lists do not create a cluster. */
   readonly listed: readonly VoterId[];
 }
 
@@ -410,8 +407,8 @@ export class RaftBootstrap implements StateMachine<BootstrapEvent, BootstrapEffe
       return;
     }
     const promised = this.#state.name === 'waiting-for-founder' ? this.#state.promised : undefined;
-    // This voter has replied `fresh` to a founder with another directory id. The received set therefore comes from a
-    // directory that was wiped later, and the voter must not adopt it.
+    // This voter must not adopt the set if it has replied `fresh` to a founder with another directory id. Such a set
+    // comes from an earlier directory of the founder, which has been wiped.
     if (promised !== undefined && promised !== founder.directoryId) return;
     this.#persist(founding);
   }

@@ -33,7 +33,7 @@ interface PendingProposal {
 
 /**
  * The proposals whose entries are not applied yet. When this voter loses the leadership, proposals with committed
- * entries stay in the queue. The core reports an unknown outcome for all other proposals.
+ * entries stay in the queue. For all other proposals, the core reports an unknown outcome.
  */
 class PendingProposals {
   readonly #queue: RingQueue<PendingProposal>;
@@ -247,8 +247,8 @@ export class RaftCore {
   /**
    * The election timeout starts when the next heartbeat is due. So a pause of the leader causes an election only if the
    * pause is longer than the minimum election timeout. A sole voter starts its first election immediately, but waits
-   * for the timeout before every further election. Without this delay, it could start a new term before its own vote is
-   * durable.
+   * for the timeout before every further election. Without this delay, the voter could start the next term before its
+   * vote in the current term is durable.
    */
   candidacyDeadlineMs(): number {
     const { heartbeatMs, electionTimeoutMsMin, electionTimeoutMsMax } = this.limits;
@@ -411,8 +411,8 @@ export class RaftCore {
         firstIndex,
       }),
     );
-    // The voter may have installed a newer snapshot from the leader while it was writing this one. In that case, the
-    // log already begins after `firstIndex`.
+    // The voter may have installed a newer snapshot from the leader while it was writing its own snapshot. In that
+    // case, the log already begins after `firstIndex`.
     if (firstIndex <= this.log.previous.index) return;
     this.log.compact(logIndex(firstIndex - 1));
     this.voterSets.onCompact(snapshot);

@@ -38,7 +38,7 @@ export function followLeader(core: RaftCore, from: VoterId, round: number): Foll
 
 export function onAppendRequest(core: RaftCore, from: VoterId, message: AppendRequest): void {
   const role = followLeader(core, from, message.round);
-  // Committed entries are in the log of every leader (R4), so the follower does not compare them.
+  // Committed entries always match the leader's log (R4), so the follower does not need to compare them.
   const isKnown = message.previous.index <= core.commitIndex;
   if (!isKnown && !core.log.holds(message.previous)) {
     const hint = core.log.conflictHint(message.previous);
@@ -63,8 +63,8 @@ export function acknowledge(core: RaftCore): void {
   const { role, persistence } = core;
   if (role.name !== 'follower' || role.leader === undefined || !persistence.isHardStateDurable) return;
   const durable = Math.min(role.verifiedIndex, persistence.durableIndex);
-  // While a snapshot replaces the log, `durable` can be lower than the acknowledged index. The acknowledged entries are
-  // not lost, because the snapshot contains them.
+  // While a snapshot replaces the log, `durable` can be lower than the index that the follower has already
+  // acknowledged. The acknowledged entries are not lost, because the snapshot contains them.
   const matchedIndex = logIndex(persistence.isInstalling ? Math.max(durable, role.ackedIndex) : durable);
   assert(matchedIndex >= role.ackedIndex, 'an acknowledged index must never decrease', () => ({ matchedIndex }));
   if (!role.isAckDue && matchedIndex === role.ackedIndex) return;
@@ -76,8 +76,8 @@ export function acknowledge(core: RaftCore): void {
 
 /**
  * Appends the entries that are not in the log yet. Returns the index of the last entry that is known to match the
- * leader's log. An old append that arrives late does not remove entries, because the log already contains its entries
- * (R9).
+ * leader's log. An old append that arrives late contains only entries that the log already has, so it causes no
+ * truncation (R9).
  */
 function appendFitting(core: RaftCore, { previous, entries }: AppendRequest): LogIndex {
   let last = logIndex(previous.index);

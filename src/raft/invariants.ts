@@ -228,8 +228,9 @@ class DurableModel {
   }
 
   /**
-   * Compares this model with the state that a restarted voter has loaded. Only entries that exist on both sides are
-   * compared, because the store can delete old entries without a write request from the core.
+   * Compares this model with the state that a restarted voter has loaded. The store can delete old entries without a
+   * write request from the core. The method therefore compares only the entries that are in both the model and the
+   * loaded state.
    */
   #isEqual(found: DurableModel): boolean {
     const { term, votedFor } = this.hardState;

@@ -88,7 +88,7 @@ export function updateLeader(core: RaftCore, role: LeaderRole): void {
   }
 }
 
-/** Ends a step of the leader. If the current voter set no longer contains the leader, the leader resigns. */
+/** Ends a step of the leader. The leader resigns when it has applied a voter set that no longer contains the leader. */
 export function endStepAsLeader(core: RaftCore, role: LeaderRole): void {
   if (!role.isEstablished && core.appliedIndex >= role.firstOwnIndex) {
     role.isEstablished = true;
@@ -235,9 +235,9 @@ function decideChange(core: RaftCore, change: VoterChange): Result<readonly Vote
 
 /**
  * Linearizable reads without clocks (Raft thesis, section 6.4; R10). The leader answers a read when two conditions
- * hold. It has committed an entry of its term, and a majority has answered a message that it sent after the read
- * arrived. If a heartbeat round is running when a read arrives, the read waits for the next round. One round confirms
- * all waiting reads.
+ * hold. First, the leader has committed an entry of its term. Second, a majority has answered a message that the leader
+ * sent after the read arrived. If a heartbeat round is running when a read arrives, the read waits for the next round.
+ * One round confirms all waiting reads.
  */
 export function onRead(core: RaftCore, readId: ReadId): void {
   const { role, leader, limits } = core;

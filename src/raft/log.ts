@@ -4,8 +4,8 @@
  *   previous | on disk only ......... | recent (in memory) ........... | last
  *              ^ firstIndex             ^ recentFirstIndex
  *
- * Entries that are not applied or not durable yet are always in memory. If the entries use too much memory, the log
- * removes the oldest ones from memory. When a slow follower needs the removed entries, the store loads them again.
+ * If the entries use too much memory, the log removes the oldest ones from memory. It removes only entries that are
+ * applied and durable. When a slow follower needs the removed entries, the store loads them again.
  */
 import { assert } from '../base/assert.ts';
 import { logIndex, nextIndex, previousIndex, type LogIndex, type Term } from '../base/positions.ts';
@@ -88,8 +88,8 @@ export class TermHistory {
 }
 
 /**
- * When the log removes entries from memory, they leave unused slots at the start of the array `#recent`. If there are
- * more unused slots than this, the log copies the array to remove them.
+ * When the log removes entries from memory, unused slots remain at the start of the array `#recent`. If their number
+ * exceeds this limit, the log copies the array without these slots.
  */
 const droppedSlotsMax = 1024;
 

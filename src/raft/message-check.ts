@@ -2,7 +2,8 @@
  * Validates messages from other voters. The core rejects an invalid message, so that the message cannot cause a failed
  * assertion.
  *
- * The core does not validate the contents of commands and snapshots, because a voter cannot skip committed entries.
+ * The core does not validate the contents of commands and snapshots, because a voter could not skip a committed entry
+ * even if the entry were invalid.
  */
 import { assertUnreachable } from '../base/assert.ts';
 import type { VoterId } from '../base/ids.ts';

@@ -1,7 +1,7 @@
 /**
  * Tracks the changes to the log and to the hard state. Each change is in one of three states: waiting for a write,
- * being written, or durable. During a write, the log may replace some entries of that write. The new entries become
- * durable only with the next write (R7).
+ * being written, or durable. A follower may overwrite entries in its log while they are being written. The new entries
+ * become durable only with the next write (R7).
  */
 import { assert } from '../base/assert.ts';
 import { logIndex, previousIndex, type LogIndex, type Term } from '../base/positions.ts';

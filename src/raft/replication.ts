@@ -71,11 +71,11 @@ export function onAppendReply(core: RaftCore, progress: Progress, reply: AppendR
     if (progress.nextIndex === progress.matchedIndex + 1) progress.replicate();
     return;
   }
-  // Appends may have delivered the missing entries during the snapshot transfer. In that case, the peer does not need
-  // the rest of the snapshot.
+  // The peer may have received the missing entries in appends during the snapshot transfer. In that case, the peer does
+  // not need the rest of the snapshot.
   const snapshotIndex = mode.transfer.snapshot?.lastIndex ?? Infinity;
   if (progress.matchedIndex >= core.log.previous.index) progress.replicate();
-  // The peer has installed the whole snapshot. However, the leader deleted more log entries during the transfer, so the
+  // The peer has installed the whole snapshot. However, the leader compacted its log again during the transfer, so the
   // peer needs a newer snapshot.
   else if (progress.matchedIndex >= snapshotIndex) startSnapshot(core, progress);
 }
@@ -108,8 +108,8 @@ export function onLoadedToReplicate(core: RaftCore, to: VoterId, entries: readon
   if (progress.mode.name !== 'replicate') return;
   const first = entries[0];
   if (first === undefined) {
-    // The store has deleted the requested entries after a snapshot, but has not reported the compaction yet. The peer
-    // therefore gets a snapshot instead.
+    // The store has compacted the requested entries, but has not reported the compaction yet. The entries no longer
+    // exist, so the peer gets a snapshot instead.
     if (loadingFrom === progress.nextIndex) startSnapshot(core, progress);
     return;
   }

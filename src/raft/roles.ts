@@ -172,7 +172,7 @@ export class Progress {
 }
 
 /**
- * Number of the first heartbeat round of a leader. This round confirms no reads, so the leader does not need a fast
+ * Number of the first heartbeat round of a leader. No read waits for this round, so the leader does not need a fast
  * reply. If a follower gets new entries in this round, it can wait until they are durable and reply only once.
  */
 export const firstRound = 1;
@@ -226,8 +226,8 @@ export interface LeaderRole {
 export interface PendingRead {
   readonly readId: ReadId;
   /**
-   * The read is answered only after the state machine has applied all entries up to this index. When the read arrived,
-   * no acknowledged entry was above this index.
+   * The read is answered only after the state machine has applied all entries up to this index. These entries include
+   * all entries that were acknowledged before the read arrived.
    */
   readonly index: LogIndex;
 }

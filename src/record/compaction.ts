@@ -72,8 +72,9 @@ export function isPlaceholder({ recordCount, producerId, isControl }: BatchHeade
 }
 
 /**
- * Returns the part of a placeholder batch that starts at the offset `from`. A follower can request an offset within a
- * placeholder batch of the leader, because replicas compact their logs independently.
+ * Returns the part of a placeholder batch that starts at the offset `from`. Replicas compact their logs independently,
+ * so their batch boundaries can differ. A follower can therefore request an offset within a placeholder batch of the
+ * leader.
  */
 export function placeholderFrom(placeholder: BatchHeader, from: Offset): Uint8Array {
   assert(isPlaceholder(placeholder) && from >= placeholder.baseOffset, 'only a placeholder batch may be split', {

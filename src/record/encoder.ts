@@ -1,7 +1,6 @@
 /**
- * Encodes records into a batch for a producer. Every record of a producer passes through this code, so the encoder
- * creates no object per record. For the same reason, its functions take several numbers as parameters instead of one
- * object.
+ * Encodes records into a batch for a producer. This code runs for every record and must be fast, so it creates no
+ * object per record. To avoid objects, its functions also take several numbers as separate parameters.
  */
 import { assert } from '../base/assert.ts';
 import { codecNumberOf, findCodec, type CodecName } from './compression/codecs.ts';
@@ -60,8 +59,8 @@ export const runTextLengthMax = 512;
 const numbersPerRecord = 5;
 const noHeadersBytes = 1;
 /**
- * Maximum number of bytes between the texts of two records. The first record contributes its header count. The second
- * contributes its record length, its attributes, two deltas and two lengths.
+ * Maximum number of bytes between the texts of two records. These bytes contain the header count of the first record.
+ * They also contain the record length, the attributes, two deltas and two lengths of the second record.
  */
 export const gapBytesMax = noHeadersBytes + 5 + 1 + 5 + 5 + 5 + 5;
 const gaps = Array.from({ length: gapBytesMax + 1 }, (_, bytes) => '\0'.repeat(bytes));
@@ -175,8 +174,8 @@ const loopBytesMax = 8;
 /** A character of a JavaScript string takes at most three bytes in UTF-8. */
 const bytesPerLetterMax = 3;
 /**
- * The buffer grows by this factor when it is too small. The factor is high, because a batch that outgrows its buffer
- * usually reaches the maximum batch size.
+ * The buffer grows by this factor when it is too small. The factor is high: if a batch does not fit into its buffer,
+ * the batch usually grows to the maximum batch size.
  */
 const growthFactor = 8;
 /**
@@ -338,7 +337,7 @@ function guessHeadersBytes(headers: readonly NewHeader[]): number {
 
 /**
  * Returns the difference between the exact size and the minimum size of a record. The difference is 0 if all texts are
- * ASCII. This function reads the whole text, so the encoder calls the function only near the end of the buffer.
+ * ASCII. This function is slow, because it reads the whole text. The encoder calls it only when the record may not fit.
  */
 function extraBytes(record: Omit<NewRecord, 'timestampMs'>, bodyGuess: number): number {
   let extra = extraFieldBytes(record.key) + extraFieldBytes(record.value);

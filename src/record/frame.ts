@@ -13,7 +13,7 @@ export type FrameProblem =
   | { readonly type: 'incomplete'; readonly bytesNeeded: number }
   /**
    * The whole header consists of zeros, either because the space is preallocated or because a write was interrupted.
-   * The function checks the whole header, because a valid batch with a small offset also begins with some zeros.
+   * The function checks the whole header, because a valid batch also begins with zeros if its base offset is small.
    */
   | { readonly type: 'zeros' }
   | { readonly type: 'bad-length'; readonly sizeBytes: number }

@@ -244,8 +244,8 @@ export class BatchHeader {
   }
 
   /**
-   * The checksum of the batch is wrong after this call. Next, the caller must call `setProducer`, which calculates the
-   * new checksum.
+   * The checksum of the batch is wrong after this call. The caller must then call `setProducer` to calculate the new
+   * checksum.
    */
   setTransactional(): void {
     this.#fields.setUint16(position.attributes, this.attributes | attribute.transactional);

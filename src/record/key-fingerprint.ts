@@ -1,6 +1,6 @@
 /**
- * Calculates a fingerprint of 96 bits for each record key. Compaction stores the fingerprints instead of the keys,
- * because the length of a key is not limited.
+ * Calculates a fingerprint of 96 bits for each record key. To limit its memory use, compaction stores the fingerprints
+ * instead of the keys, which can have any length.
  *
  * The hash function is HalfSipHash-2-4 with a third output word. Compaction would lose a record if two keys had the
  * same fingerprint. With ten million keys, the probability that two of them have the same fingerprint is 10^-15. The

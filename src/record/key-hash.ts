@@ -1,6 +1,6 @@
 /**
- * Selects the partition of a key with Murmur2, as Kafka's clients do. All producers therefore send records with the
- * same key to the same partition.
+ * Selects the partition of a key with Murmur2, as Kafka's clients do. Odradek's producers and Kafka's producers
+ * therefore choose the same partition for a key.
  */
 import { assert } from '../base/assert.ts';
 

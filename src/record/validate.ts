@@ -133,7 +133,7 @@ function findCountProblem(header: BatchHeader): ProduceBatchProblem | undefined 
     : { type: 'wrong-count', recordCount, lastOffsetDelta };
 }
 
-/** Indexes and checkpoints store a timestamp plus one, and this sum must still be an exact number. */
+/** Indexes and checkpoints store a timestamp plus one, and JavaScript must be able to represent this sum exactly. */
 const producedTimestampMsMax = 2 ** 52;
 
 /**

@@ -33,8 +33,8 @@ const trapped: readonly (readonly [owner: object, ownerName: string, functionNam
 let isSet = false;
 
 /**
- * Replaces the global functions. The new functions call `onTouch` before they throw an error, because the simulated
- * code may catch the error.
+ * Replaces the global functions. The new functions call `onTouch` and then throw an error. `onTouch` reports the call
+ * even if the simulated code catches the error.
  */
 export function setAmbientTrap(onTouch: (what: string) => void): AmbientTrap {
   assert(!isSet, 'only one simulation may run at a time, because the trap replaces global functions');

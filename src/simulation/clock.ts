@@ -1,7 +1,7 @@
 /**
- * The clocks and timers of simulated processes. Each monotonic clock starts at a random time. This exposes code that
- * compares the monotonic times of two processes. A wall clock can show the wrong time, run too fast or too slow, and
- * jump.
+ * The clocks and timers of simulated processes. Each monotonic clock starts at a random time, to find bugs in which
+ * code compares the monotonic times of two processes. A wall clock can show the wrong time, run too fast or too slow,
+ * and jump.
  */
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../ports/clock.ts';

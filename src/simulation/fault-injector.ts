@@ -9,9 +9,9 @@ import type { Simulation } from './simulation.ts';
 import { reliableDisk, reliableStore, type DiskSettings, type StoreSettings } from './storage/faults.ts';
 
 /**
- * Lists the faults, machines and workload steps that a repeated run of a failing seed omits. With these options, a
- * developer can find the smallest run that still fails. Each fault and each process has its own random numbers, so the
- * rest of the run changes as little as possible.
+ * Lists the faults, machines and workload steps to omit when a failing seed runs again. With these options, a developer
+ * can find the smallest run that still fails. Each fault and each process has its own random numbers, so the rest of
+ * the run changes as little as possible.
  */
 export interface SeedReduction {
   /** Names of the omitted faults. `SeedReport.faults` of the failed run lists all names. */
@@ -95,7 +95,7 @@ function bothWays(oneSide: readonly string[], otherSide: readonly string[]): rea
 }
 
 // Every machine in `machines` can have disk errors or a full disk. Durable data is damaged only on the machines that
-// the fault plan has selected. With this limit, a correct system can recover.
+// the fault plan has selected. The other machines keep their data, so a correct system can recover.
 
 export type StorageFaultKind = 'disk stuck' | 'disk full' | 'disk error' | 'sync failure' | 'bit rot';
 
@@ -212,7 +212,10 @@ export interface FaultInjectorOptions {
   readonly cuts: SeedReduction;
 }
 
-/** Half of the crashes happen in the middle of a turn, after a random number of operations between 1 and this limit. */
+/**
+ * Half of the crashes happen in the middle of a turn, after a random number of operations. This number is between 1 and
+ * this limit.
+ */
 const operationsUntilCrashMax = 30;
 const coreDownMs = 20;
 const wallJumpMsMax = 10 * 365 * 86_400_000;
@@ -285,8 +288,8 @@ export class FaultInjector {
   }
 
   /**
-   * Causes faults of one kind at random intervals. Each fault has its own random numbers, so a run that omits one fault
-   * still has all other faults.
+   * Causes faults of one kind at random intervals. Each fault has its own random numbers, so omitting one fault does
+   * not change the random choices of the other faults.
    */
   #repeat(kind: FaultKind, meanMs: number, number: number): void {
     const name = `${kind} ${number}`;

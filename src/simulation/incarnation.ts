@@ -1,7 +1,7 @@
 /**
  * One run of a simulated process, from its start to a crash, power failure or exit. If the process ends in the middle
- * of a turn, its remaining operations in that turn have no effect. If the ended process performs an operation in a
- * later turn, this is a bug, and the simulation fails.
+ * of a turn, its remaining operations in that turn have no effect. An operation of the ended process in a later turn is
+ * a bug, and fails the simulation.
  */
 import { assert, FaultError } from '../base/assert.ts';
 import type { SimulatedWorld } from './world.ts';

@@ -88,7 +88,8 @@ export class LiveTime {
   }
 
   /**
-   * Advances virtual time with the real clock. Without this call, virtual time would advance only when an action runs.
+   * Advances virtual time, so that it follows the real clock. Without this call, virtual time would advance only when
+   * an action runs.
    */
   #passTime(): void {
     if (this.#isRunning || this.#isStopped) return;

@@ -1,7 +1,8 @@
 /**
- * Random numbers from a seed. The numbers of `fork(label)` depend only on the seed and the labels. So, for example, the
- * disk faults stay the same when the network draws an additional random number. The code uses only +, *, / and integer
- * operations, because functions such as `Math.log` can differ between machines and versions of V8.
+ * Random numbers from a seed. The numbers of `fork(label)` depend only on the seed and the labels. Forks therefore do
+ * not affect each other: if the network draws an additional random number, the disk faults stay the same. The code uses
+ * only +, *, / and integer operations, because functions such as `Math.log` can differ between machines and versions of
+ * V8.
  */
 import { assert } from '../base/assert.ts';
 import type { Random } from '../ports/random.ts';
@@ -50,7 +51,7 @@ export class SimulatedRandom implements Random {
     );
     const wide = bound > twoTo32;
     const range = wide ? 2 ** 53 : twoTo32;
-    // Without this loop, small results would be more likely than large results.
+    // The loop discards numbers from `fairBelow` on. Otherwise, small results would be more likely than large results.
     const fairBelow = range - (range % bound);
     for (;;) {
       const drawn = wide ? (this.word() % 2 ** 21) * twoTo32 + this.word() : this.word();
@@ -96,8 +97,9 @@ export class SimulatedRandom implements Random {
   }
 
   /**
-   * Returns a number from an exponential distribution: most numbers are small, and a few are many times the mean.
-   * `Math.log` is not deterministic, so the method approximates log2 by linear interpolation between powers of two.
+   * Returns a number from an exponential distribution: most numbers are small, and a few are many times the mean. The
+   * result of `Math.log` can differ between machines, so the method approximates log2 by linear interpolation between
+   * powers of two.
    */
   exponential(mean: number): number {
     const drawn = this.word() + 1;

@@ -1,7 +1,7 @@
 /**
  * Runs one seed of a scenario. In the safety phase, all faults of the plan can happen, and the checks must not fail. In
  * the liveness phase, the faults end on only one group of machines (the core). The core must converge within a time
- * limit. This finds bugs that would stay hidden if all machines were healed.
+ * limit. Some bugs would stay hidden if the faults ended on all machines.
  */
 import { describePlan, drawFaultPlan } from './fault-plan.ts';
 import { FaultInjector, noReduction, type SeedReduction } from './fault-injector.ts';

@@ -9,7 +9,9 @@ import type { Simulation } from './simulation.ts';
 
 export interface Scenario {
   readonly name: string;
-  /** Names of coverage counters that must be greater than 0 after a test campaign, which is a run of many seeds. */
+  /**
+   * Names of coverage counters that must be greater than 0 after a test campaign. A campaign is a run of many seeds.
+   */
   readonly mustReach: readonly string[];
   /** A test campaign checks `mustReach` only if it runs at least this number of seeds. */
   readonly mustReachWithinSeeds: number;

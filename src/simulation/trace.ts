@@ -5,9 +5,8 @@
 import { assert } from '../base/assert.ts';
 
 /**
- * Prefix of the counters that record the results of random choices. All other coverage counters show how often the
- * simulation has reached an interesting situation. If a required counter is 0 after many seeds, the test campaign
- * fails.
+ * Prefix of the counters for the results of random choices. All other coverage counters show how often the simulation
+ * has reached an interesting situation. If a required counter is 0 after many seeds, the test campaign fails.
  */
 const drawnPrefix = 'drawn: ';
 

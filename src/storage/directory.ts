@@ -225,9 +225,9 @@ export class StorageDirectory {
 
   /**
    * Opens the folder of the partition logs. The folder contains a copy of `meta`, so the node can check whether the
-   * logs still belong to the directory id. If the folder is missing or empty, the directory gets a new id. With the old
-   * id, a replica on this broker could become the leader with an empty log. If the old folder appears again, the
-   * directory gets its old id back. With the new id, the broker would delete the logs in that folder.
+   * logs still belong to the directory id. If the folder is missing or empty, the directory gets a new id. If it kept
+   * the old id, a replica on this broker could become the leader with an empty log. If the old folder appears again,
+   * the directory gets its old id back. If it kept the new id, the broker would delete the logs in that folder.
    */
   async openLogFolder(name: string): Promise<'unchanged' | 'lost' | 'returned'> {
     const path = `${this.folder}/${name}`;

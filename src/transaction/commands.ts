@@ -40,8 +40,8 @@ export interface InitProducer {
   readonly transactionalId: string;
   readonly timeoutMs: number;
   /**
-   * New producer id. It is undefined in the first request. The coordinator rejects that request with
-   * `needs-producer-id` if the producer is new or has used all epochs of its previous id.
+   * New producer id. It is undefined in the first request. A producer needs a new id if it is new or has used all
+   * epochs of its previous id. In that case, the coordinator rejects the first request with `needs-producer-id`.
    */
   readonly newProducerId: ProducerId | undefined;
   /**
@@ -92,8 +92,8 @@ export interface CheckTransaction extends ProducerEpoch {
   readonly participant: TransactionParticipant;
   /**
    * First offset of the open transaction of this producer. A partition sends this offset only if the transaction has
-   * been open for a long time. In the same situation, a group sends the offset 0. If an unclean election has lost the
-   * marker of the transaction, the coordinator writes the marker again (T9).
+   * been open for a long time. For such a transaction, a group coordinator sends the offset 0. If an unclean election
+   * has lost the marker of the transaction, the coordinator writes the marker again (T9).
    */
   readonly openSince: Offset | undefined;
   /**

@@ -130,8 +130,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   ): void {
     const { phase, timeoutMs, startedMs = wallMs } = producer;
     if (phase !== 'ongoing') return;
-    // The clock of the previous coordinator may have been ahead. The remaining time is therefore limited to the
-    // timeout.
+    // If the clock of the previous coordinator was ahead, `startedMs` can be in the future. The code therefore limits
+    // the remaining time to the timeout.
     const remainingMs = Math.min(timeoutMs, Math.max(remainingMsMin, startedMs + timeoutMs - wallMs));
     this.#deadlines.set(transactionalId, nowMs + remainingMs);
   }
@@ -339,8 +339,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       const found = this.#findProducer(command);
       if (!found.ok) return found;
       const { phase, producerEpoch, transaction } = found.value;
-      // If the previous transaction is still ending, the request refers to the next transaction. That transaction has
-      // no partitions or groups yet.
+      // The request is not a retry, so it is for the next transaction. That transaction cannot begin while the previous
+      // one is still ending.
       if (isEnding(found.value)) return refused({ type: 'concurrent-transaction' });
       const isEmpty = phase !== 'ongoing';
       if (isEmpty && outcome === 'commit') return refused({ type: 'invalid-state', phase });
@@ -355,7 +355,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
     const { phase, producerId, producerEpoch } = ended;
     if (!hasOutcome(ended, outcome)) return refused({ type: 'invalid-state', phase });
     if (producerEpoch <= producerEpochMax) return ok({ type: 'ended', producerId, producerEpoch });
-    // The coordinator still needs the previous producer id for the markers of the ended transaction.
+    // The producer has used all epochs and needs a new id. The id can change only after the markers are written,
+    // because the markers need the old id.
     if (isEnding(ended)) return refused({ type: 'concurrent-transaction' });
     if (newProducerId === undefined) return refused({ type: 'needs-producer-id' });
     this.#put(transactionalId, { ...ended, producerId: newProducerId, producerEpoch: 0 });
@@ -367,7 +368,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
     const known = this.#producers.get(command.transactionalId);
     if (known?.producerId !== command.producerId) return refused({ type: 'unknown-producer' });
     const { producerEpoch } = known;
-    // In an epoch above the maximum, the next marker would need an epoch that a batch cannot contain.
+    // A producer whose epoch is above the maximum is fenced. Its next marker would need an even higher epoch, which
+    // does not fit into a batch.
     const isCurrent = producerEpoch === command.producerEpoch && producerEpoch <= producerEpochMax;
     return isCurrent ? ok(known) : refused({ type: 'producer-fenced', producerEpoch });
   }
@@ -394,7 +396,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       return { state: added.problem.type === 'concurrent-transaction' ? 'ending' : 'none', transaction };
     }
     if (openSince === undefined || typeof participant === 'string') return { state: 'none', transaction };
-    // If a transaction is in progress, it must end first. The leader will ask again later.
+    // The coordinator replaces a missing marker only if the producer has no transaction in progress. Otherwise, the
+    // leader asks again later.
     const hanging = this.#hanging.get(transactionalId) ?? new Set();
     const place = topicIdPartitionText(participant);
     if (phase !== 'ongoing' && !isEnding(known) && !hanging.has(place)) {

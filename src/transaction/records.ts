@@ -19,7 +19,10 @@ export const transactionLimits = {
   transactionalIdsMax: 100_000,
   /** Maximum number of partitions and groups in one transaction. */
   participantsMax: 10_000,
-  /** Maximum number of groups in one transaction. One record contains their names, each with up to 1 KB. */
+  /**
+   * Maximum number of groups in one transaction. All group names must fit into one record, and a name can have up to
+   * 1 KB.
+   */
   groupsMax: 1_000,
   transactionalIdLengthMax: 1_024,
   /** Maximum transaction timeout. Kafka's default maximum is 15 minutes, but Flink's default timeout is one hour. */

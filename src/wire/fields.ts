@@ -46,7 +46,8 @@ export function messageCodec<Properties, Wire, Value>(
 }
 
 /**
- * Counts the fields while the generated code reads them. A check after decoding could not limit the cost of decoding.
+ * Counts the fields while the generated code reads them. A check after decoding would come too late to save CPU time
+ * and memory.
  */
 function withFieldLimit<Wire>(type: MessageType<Wire>, fieldsMax: number): MessageType<Wire> {
   return {
@@ -59,7 +60,8 @@ function withFieldLimit<Wire>(type: MessageType<Wire>, fieldsMax: number): Messa
         if (fields > fieldsMax) throw new RangeError(`the message has more than ${fieldsMax} fields`);
         return readTag();
       };
-      // The generated code also accepts a reader. `MessageType` omits it, because users lack the types of protobufjs.
+      // The generated `decode` also accepts a `Reader`. `MessageType` does not declare this, because users of the
+      // package do not have the type definitions of protobufjs.
       return type.decode(reader as object as Uint8Array);
     },
   };

@@ -1,10 +1,11 @@
 /**
- * Configures protobufjs for the generated code. That code must import this file instead of protobufjs. Without `Long`,
- * protobufjs rounds integers above 2^53, so the converters check every integer.
+ * Configures protobufjs for the generated code. That code must import this file instead of protobufjs. This file
+ * disables `Long`, so protobufjs rounds integers above 2^53. The converters must therefore check the range of every
+ * integer.
  *
  * When the generated code sets a field of a oneof, the other fields must be deleted. The function `keepOnly` deletes a
- * field only if it is set. The original function of protobufjs deletes all of them, which took 5 % of the CPU time of a
- * busy voter.
+ * field only if it is set. The original function of protobufjs deletes the other fields even if they are not set. This
+ * took 5 % of the CPU time of a busy voter.
  */
 import protobuf from 'protobufjs/minimal.js';
 

@@ -65,7 +65,7 @@ export class ReverseWriter {
     for (let left = value; left >= 0x80; left = Math.floor(left / 0x80)) sizeBytes += 1;
     this.#reserve(sizeBytes);
     let at = this.#at;
-    // Bitwise operators support only 32 bits.
+    // Bitwise operators support only 32 bits, so the first loop uses division for large values.
     for (; rest >= twoTo28; rest = Math.floor(rest / 0x80)) this.#bytes[at++] = 0x80 | (rest % 0x80);
     for (; rest >= 0x80; rest >>>= 7) this.#bytes[at++] = 0x80 | (rest & 0x7f);
     this.#bytes[at] = rest;

@@ -99,8 +99,8 @@ export class NodeDiskFile implements DiskFile {
   async close(): Promise<void> {
     this.#mustBeOpen('close');
     this.#isOpen = false;
-    // Waits until no operation is running. After `close`, the system reuses the descriptor, so a running write could
-    // change another file.
+    // Waits until no operation is running. After `close`, the system can give the same descriptor to another file. A
+    // write that is still running could then change that file.
     if (this.#inFlight > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
     const durable = await this.#durable;
     await withDiskErrors({ operation: 'close', path: this.path }, async () => {

@@ -1,6 +1,6 @@
 /**
- * The file system calls that NodeDisk uses. A test can replace these functions to simulate a power failure: the test
- * removes all data that was not synced.
+ * The file system calls that NodeDisk uses. A test can replace these functions to simulate a power failure, which
+ * removes all unsynced data.
  */
 import * as fs from 'node:fs';
 import { promisify } from 'node:util';

@@ -2,7 +2,8 @@
  * Locks a folder for one owner at a time. The owner listens on a Unix socket in the folder. The kernel closes this
  * socket when the process ends, so a crash releases the lock. Each process first listens on its own socket, and then
  * checks the sockets of other processes. Because of this order, two processes never hold the lock at the same time. If
- * they start together, both can get the error `locked`. The lock does not work between machines that share a folder.
+ * two processes start together, both can get the error `locked`. The lock does not work between machines that share a
+ * folder.
  */
 import { randomBytes } from 'node:crypto';
 import { constants, promises as fs } from 'node:fs';
@@ -69,7 +70,7 @@ function listen(address: string): Promise<net.Server> {
 
 /**
  * Returns false only if no process listens on the socket. If the check fails for another reason, such as a missing
- * permission, the function returns true. The socket may belong to a process of another user.
+ * permission, the function returns true. The reason is that a process of another user may still own the socket.
  */
 function isOwned(address: string): Promise<boolean> {
   return new Promise((resolve) => {

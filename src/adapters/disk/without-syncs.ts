@@ -1,6 +1,6 @@
 /**
- * Storage without syncs, for nodes with temporary data. A sync protects data only against power failures. The process
- * itself can read all written data without a sync.
+ * Storage without syncs, for nodes with temporary data. A sync protects data only against power failures. Even without
+ * a sync, the process can read all data that it has written.
  */
 import type { OpenLevelDatabase } from '../leveldb/stores.ts';
 import { NodeDisk } from './disk.ts';

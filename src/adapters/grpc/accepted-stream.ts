@@ -54,8 +54,8 @@ export interface AcceptedStreamOptions {
 
 /**
  * A client cancels a call at its deadline. The deadline on the server is slightly later, because the server starts its
- * timer when the call arrives. If a cancellation arrives within this time before the server's deadline, the server
- * reports `deadline-exceeded`.
+ * timer when the call arrives. So if a cancellation arrives shortly before the server's deadline, the server reports
+ * `deadline-exceeded`. This constant is the maximum time between the two.
  */
 const deadlineSlackMsMax = 1000;
 
@@ -102,7 +102,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     });
   }
 
-  /** Ignores the parameter `listener` of grpc-js, because this class handles the whole call. */
+  /** grpc-js passes the parameter `listener`. The method ignores it, because this class handles the whole call. */
   override start(): void {
     this.#parts.call.start({
       onReceiveMetadata: (metadata: Metadata) => this.#accept(metadata),
@@ -215,7 +215,8 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     const remainingMs = Math.max(0, deadlineAtMs - Date.now());
     this.#deadlineAtMs = deadlineAtMs;
     this.#deadlineSlackMs = Math.min(deadlineSlackMsMax, remainingMs / 4);
-    // This timer is necessary: grpc-js ends a call at its deadline only if the caller has received all sent data.
+    // grpc-js ends a call at its deadline only if the caller has received all sent data. This timer also ends the call
+    // if the caller has stopped reading.
     this.#setTimer(remainingMs, () => this.#extendDeadline());
   }
 
@@ -255,8 +256,8 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
   }
 
   /**
-   * The reset frees the memory immediately. On the side of the caller, grpc-js converts the error code of the reset to
-   * the status `resource-exhausted`.
+   * The reset frees the memory immediately. In the client, grpc-js converts the error code of the reset to the status
+   * `resource-exhausted`.
    */
   #reset(why: string): void {
     this.#ownEnd ??= statusOf('resource-exhausted', why);
@@ -279,8 +280,8 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     if (this.#isGone) return;
     this.#isGone = true;
     clearTimeout(this.#timer);
-    // If the client does not end its half of the stream in time, the server resets the stream to free the memory of an
-    // incomplete message.
+    // If the client does not end its half of the stream in time, the server resets the stream. The reset frees the
+    // memory of an incomplete message.
     if (this.#http2Stream?.closed === false) this.#resetAfter(closeGraceMs);
     this.#inflow.stop();
     this.#parts.onGone(this);

@@ -1,6 +1,6 @@
 /**
- * A channel on grpc-js. `open` never throws an error: if a stream cannot be opened, `onClose` is called with the reason
- * in the next turn of the event loop.
+ * A channel on grpc-js. `open` never throws an error. If a stream cannot be opened, `onClose` gets the reason in the
+ * next turn of the event loop.
  */
 import {
   CallCredentials,
@@ -180,8 +180,8 @@ class TlsCredentials extends ChannelCredentials {
 
   /**
    * Closes the connection if the certificate of the other node is revoked, or if the operator removes one of the CAs in
-   * `ca`. `ca` contains the CAs that were valid when the connection was opened. Nodes exchange records and password
-   * hashes, so a connection to an untrusted node must not stay open.
+   * `ca`. The parameter `ca` contains the CAs that were valid when the connection was opened. Nodes exchange records
+   * and password hashes, so a connection to an untrusted node must not stay open.
    */
   #watchCertificate(socket: TLSSocket, ca: Uint8Array | undefined): void {
     const certificate = socket.getPeerX509Certificate();

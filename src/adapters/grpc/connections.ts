@@ -123,7 +123,7 @@ export class ClientConnections {
 
   /**
    * Returns true if a client at this address can open another connection. If the connection limit is reached, the
-   * method first closes the connection that has been idle longest.
+   * method makes room: it closes the connection that has been idle longest.
    */
   #makeRoomFor(address: string): boolean {
     const free = this.#options.limits.connectionsMax - this.#connections.size;

@@ -1,7 +1,7 @@
 /**
  * Flow control for both directions of a stream, and the memory limits that a listener applies to all its streams.
  * `ReceiveWindow` requests one message at a time. It pauses while the handler has at least `windowBytes` unprocessed
- * bytes. The HTTP/2 window then stops the sender.
+ * bytes. During the pause, the HTTP/2 window fills up and stops the sender.
  */
 import { assert } from '../../base/assert.ts';
 import type { PeerMemoryBudget } from '../../base/peer-budget.ts';
@@ -31,8 +31,8 @@ export class ReceiveWindow {
   }
 
   /**
-   * Requests messages until the window is full. The method uses a loop, because one frame can contain thousands of
-   * small messages, and a recursion would overflow the stack.
+   * Requests messages until the window is full. One frame can contain thousands of small messages. A recursion would
+   * overflow the stack, so the method uses a loop.
    */
   pull(): void {
     if (this.#pulling) return;
@@ -140,8 +140,8 @@ export class ReceivedBytes {
   }
 
   /**
-   * Restarts the timeout of an incomplete message. The sender is not at fault: it cannot complete the message while the
-   * handler is not reading.
+   * Restarts the timeout of an incomplete message. While the handler is not reading, the sender cannot complete the
+   * message, so this time must not count.
    */
   pause(nowMs: number): void {
     this.#waitingSinceMs = nowMs;
@@ -180,10 +180,10 @@ interface Unread {
 const unreadMsMax = 2000;
 
 /**
- * Limits the total of the unread bytes in all streams of a listener. Unread bytes have been sent, but the caller has
- * not received them yet. If the total exceeds `bytesMax`, the listener selects the stream whose caller has received
- * nothing for the longest time. It closes this stream if the caller is stuck (`unreadMsMax`). If the total exceeds
- * twice `bytesMax`, the listener closes this stream even if the caller is not stuck.
+ * Limits the total of the unread bytes in all streams of a listener. A byte is unread if the stream has sent it, but
+ * the caller has not received it yet. If the total exceeds `bytesMax`, the listener selects the stream whose caller has
+ * received nothing for the longest time. It closes this stream if the caller is stuck (`unreadMsMax`). If the total
+ * exceeds twice `bytesMax`, the listener closes this stream even if the caller is not stuck.
  */
 export class UnreadBudget {
   readonly bytesMax: number;

@@ -1,7 +1,7 @@
 /**
  * Encodes messages for HTTP/2 streams and TCP connections without allocating buffers. V8 runs a full garbage collection
- * after every few dozen megabytes of new buffers. These collections would use most of the CPU time. Each gRPC message
- * has a header of 5 bytes: one byte for compression (0) and four bytes for the length.
+ * whenever a few dozen megabytes of buffers have been allocated. With new buffers, these collections would use most of
+ * the CPU time. Each gRPC message has a header of 5 bytes: one byte for compression (0) and four bytes for the length.
  */
 import type { Duplex } from 'node:stream';
 import type { OwnedParts } from '../../ports/stream.ts';
@@ -112,9 +112,9 @@ export class FrameBlocks {
   }
 
   /**
-   * Returns reusable blocks for a frame. If the end of the frame would fill less than half of a block, the caller
-   * allocates a smaller buffer for it. The reason is that the memory limits count only the frame sizes. Nearly empty
-   * blocks would use much more memory than the limits allow.
+   * Returns reusable blocks for a frame. If the last part of the frame would fill less than half of a block, the caller
+   * allocates a smaller buffer for this part. The memory limits count only the frame sizes, so nearly empty blocks
+   * would use much more memory than the limits allow.
    */
   #take(frameBytes: number): readonly Buffer[] {
     return Array.from({ length: Math.round(frameBytes / blockBytes) }, () => {

@@ -26,8 +26,8 @@ export function internalField(owner: object, name: string): unknown {
 }
 
 /**
- * Returns the HTTP/2 servers inside a grpc-js server. They are created when the grpc-js server gets a connection
- * injector or an address.
+ * Returns the HTTP/2 servers inside a grpc-js server. grpc-js creates them when its server gets a connection injector
+ * or an address.
  */
 export function http2ServersOf(server: Server): Result<readonly Http2Server[], MissingInternal> {
   const servers = internalField(server, 'http2Servers');

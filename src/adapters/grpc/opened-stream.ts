@@ -21,8 +21,8 @@ import { openedHttp2StreamOf } from './internals.ts';
 import { fromGrpcStatus } from './status.ts';
 
 /**
- * Maximum size of a write that combines several messages. The limit is half of the flow-control window. The other half
- * lets the caller send more messages during the write.
+ * Maximum size of a write that combines several messages. The limit is half of the flow-control window. During the
+ * write, the caller can use the other half for more messages.
  */
 const writeBytesMax = 512 * 1024;
 const writeMessagesMax = 1024;
@@ -38,7 +38,7 @@ export interface OpenedStreamOptions {
   readonly onGone: () => void;
 }
 
-/** An empty message uses one byte of credit, so that the credit limits the number of messages in the queue. */
+/** An empty message uses one byte of credit. Otherwise, any number of empty messages could wait in the queue. */
 function creditFor(parts: OwnedParts): number {
   return Math.max(1, bytesOf(parts));
 }
@@ -64,8 +64,8 @@ export class GrpcOpenedStream implements OpenedStream {
     this.#parts = parts;
     this.#outflow = new SendWindow(parts.limits.windowBytes);
     this.#inflow = new ReceiveWindow(parts.limits.windowBytes, () => parts.call.startRead());
-    // Each message uses at least one byte of credit. The stream stops accepting messages when the queued messages have
-    // used `windowBytes` of credit, so the queue never overflows.
+    // Each message uses at least one byte of credit. The total credit is at most `windowBytes`, so a queue of this
+    // length never overflows.
     this.#outbox = new RingQueue(parts.limits.windowBytes + 1);
   }
 
@@ -138,8 +138,8 @@ export class GrpcOpenedStream implements OpenedStream {
       const bytes = creditFor(first);
       call.sendMessageWithContext({ callback: () => this.#written(bytes) }, Buffer.concat(first));
     } else this.#writeBelow(this.#http2Stream, first);
-    // If this was the last message, the stream ends immediately after it. A unary request therefore needs only one
-    // packet.
+    // If this was the last message, the client closes its half of the stream immediately. A unary request therefore
+    // needs only one packet.
     this.#halfCloseIfDone();
   }
 

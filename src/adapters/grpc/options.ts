@@ -145,8 +145,8 @@ export function channelOptions({ limits }: GrpcNetworkOptions): ChannelOptions {
     'grpc-node.flow_control_window': httpWindowBytes(limits),
     // Every channel gets its own connection, so a large transfer does not delay other channels.
     'grpc.use_local_subchannel_pool': 1,
-    // A node restarts within a second. With a longer backoff, clients would stay disconnected after the restart has
-    // ended.
+    // A node restarts within a second. With a longer backoff, clients would still be waiting to reconnect when the node
+    // is running again.
     'grpc.initial_reconnect_backoff_ms': 100,
     'grpc.max_reconnect_backoff_ms': 1000,
     'grpc.keepalive_time_ms': channelKeepaliveMs,

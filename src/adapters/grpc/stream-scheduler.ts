@@ -1,7 +1,7 @@
 /**
  * Limits the number of incoming calls that a grpc-js server starts in one iteration of the event loop. The connections
- * take turns. The limit is needed because one packet can open and reset hundreds of streams. Each stream costs grpc-js
- * about a millisecond.
+ * take turns. The limit is needed because one packet can open and reset hundreds of streams. grpc-js needs about a
+ * millisecond for each stream.
  *
  * The scheduler also limits the memory of the calls that wait. No other limit counts these calls, and the node has not
  * checked their credentials yet.
@@ -50,7 +50,7 @@ export function scheduleStreamsFairly(http2Server: Http2Server, waitingBytesMax:
   http2Server.removeAllListeners('stream');
   const turns = new StreamScheduler(waitingBytesMax);
   http2Server.on('stream', (stream, headers, flags, rawHeaders: readonly string[] = []) => {
-    // An unhandled error ends the process, so the stream needs this handler until grpc-js takes over.
+    // An unhandled error ends the process, so the stream needs this handler until grpc-js starts the call.
     stream.on('error', ignoreError);
     const headerBytes = rawHeaders.reduce((bytes, text) => bytes + text.length, 0);
     if (headerBytes > headerBytesMax) {

@@ -102,8 +102,8 @@ const mebibyte = 1024 * 1024;
  */
 const bodyBytesMax = 2 * mebibyte;
 /**
- * Requests above this size need much processor time. The node therefore decodes them one after the other, and pauses
- * after each of them, so that it can serve other clients.
+ * Requests above this size need much processor time. The node therefore decodes only one large request at a time. After
+ * each one, it pauses to serve other clients.
  */
 const smallBodyBytesMax = 16 * 1024;
 /** Limits for the memory of incomplete requests. `connectionBytesMax` is the limit for each client address. */
@@ -162,8 +162,8 @@ export class JsonApi {
       return refused({ httpStatus: 403, status: statusOf('permission-denied', originProblem) });
     const method = this.#methods.get(name);
     if (method === undefined) {
-      // Anonymous clients get no suggestion. The search for a similar name takes milliseconds, so they could use it to
-      // block the node.
+      // The error suggests a similar method name, but not to anonymous clients. The search for the name takes
+      // milliseconds, so many such requests could block the node.
       const nearest = identity?.type === 'anonymous' ? '' : suggestion(shortened(name), this.#methods.keys());
       const message = `the API has no method ${quoted(name)}${nearest}`;
       return refused({ httpStatus: 404, status: statusOf('unimplemented', message) });
@@ -193,7 +193,8 @@ export class JsonApi {
   /**
    * Returns an error message if the request may come from a page of another web site. An attacker can point the DNS
    * name of that site at this node (DNS rebinding). Without TLS, the header `host` must therefore contain an IP address
-   * or a name of this node. With TLS, the browser compares the name with the certificate of the node.
+   * or a name of this node. With TLS, this check is not needed, because the browser compares the name with the
+   * certificate of the node.
    */
   #findOriginProblem({ socket, headers: { host = '', origin } }: IncomingMessage): string | undefined {
     const isSecure = socket instanceof TLSSocket;

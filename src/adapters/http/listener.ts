@@ -136,12 +136,13 @@ export class HttpListener {
   }
 
   /**
-   * Serves a request only after the previous response of its connection is complete. Until then, the new response has
-   * no socket, and Node.js 20 does not emit `close` for it. If the connection closed during this time, the call would
-   * never end.
+   * Serves a request only after the previous response of its connection is complete. A waiting response has no socket,
+   * so Node.js 20 does not emit `close` for it when the connection closes. If its call had already started, the call
+   * would never end.
    *
-   * One request is allowed to wait, because a client can receive a response before Node.js reports the end of the
-   * write. If a second request has to wait, the client is using pipelining, and the listener closes the connection.
+   * One request is allowed to wait, even without pipelining: a client can receive a response and send its next request
+   * before Node.js reports the end of the write. If a second request has to wait, the client is using pipelining, and
+   * the listener closes the connection.
    */
   #serveInTurn(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;

@@ -61,7 +61,10 @@ class LevelKeyValueStore implements KeyValueStore {
   readonly #path: string;
   readonly #database: LevelDatabase;
   #isOpen = true;
-  /** After this error, the store accepts no more batches, because the log may contain a part of the failed batch. */
+  /**
+   * The error of a failed batch. After this error, the store accepts no more batches, because LevelDB's log may contain
+   * a part of the failed batch.
+   */
   #writeFault: FaultError | undefined;
 
   /** `path` is used only in error messages. `close` also closes `ownedDatabase`. */
@@ -80,7 +83,7 @@ class LevelKeyValueStore implements KeyValueStore {
 
   range({ from, below, entriesMax, reverse = false }: KeyRange): Promise<readonly (readonly [string, Uint8Array])[]> {
     return this.#perform('range', async () => {
-      // A negative limit must not reach LevelDB, because LevelDB would return all entries.
+      // A negative limit must not reach LevelDB, because LevelDB treats it as "no limit".
       if (entriesMax <= 0 || from >= below) return [];
       const entries = await this.#database.iterator({ gte: from, lt: below, limit: entriesMax, reverse }).all();
       return entries.map(([key, value]) => [key, plain(value)] as const);

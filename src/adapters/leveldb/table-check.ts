@@ -29,7 +29,10 @@ export class LevelBytes {
     return !this.#sound || this.#at >= this.#bytes.length;
   }
 
-  /** Reads a number that has seven bits in each byte, beginning with the lowest bits. Numbers up to 2^53 are exact. */
+  /**
+   * Reads a varint. Each byte contains seven bits of the number, and the lowest bits come first. Numbers up to 2^53 are
+   * exact.
+   */
   varint(): number {
     let value = 0;
     for (let shift = 0; shift < 64; shift += 7) {
@@ -56,7 +59,10 @@ export class LevelBytes {
   }
 }
 
-/** LevelDB rotates each checksum and adds a constant, because a plain CRC is weak if the data itself contains CRCs. */
+/**
+ * LevelDB rotates each checksum and adds a constant, because a plain CRC is weak if the checked data also contains
+ * CRCs.
+ */
 export function maskedCrc(crc: number): number {
   return ((((crc >>> 15) | (crc << 17)) >>> 0) + 0xa282ead8) >>> 0;
 }

@@ -179,7 +179,7 @@ interface PartitionsWithProblems {
   readonly allDisksReplaced: string[];
   readonly underMinInSync: string[];
   /**
-   * Partitions with fewer than `min.insync.replicas` replicas that still have data after a disk replacement. These
+   * Partitions in which, after a disk replacement, fewer than `min.insync.replicas` replicas still have data. These
    * partitions reject writes with `acks=all` even if all brokers are running.
    */
   readonly tooFewWithData: string[];
@@ -328,8 +328,8 @@ function drainFindings(image: MetadataImage): HealthFinding[] {
 }
 
 /**
- * Returns the summary and the remedy for a broker with `count` replicas that cannot move to any other broker.
- * `odradek broker drain` also prints these texts.
+ * Returns the summary and the remedy for a broker that has unmovable replicas: `count` of its replicas cannot move to
+ * any other broker. `odradek broker drain` also prints these texts.
  */
 export function unmovableReplicas(brokerId: BrokerId, count: number): Pick<HealthFinding, 'summary' | 'remedy'> {
   return {

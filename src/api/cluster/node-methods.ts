@@ -124,7 +124,7 @@ async function logDirsOf(
   { image, broker, topic, omitLogs, trafficOnly = false }: LogDirsQuery,
 ): Promise<BrokerLogDirs> {
   const { brokerId, endpoints, state } = broker;
-  // A node must not forward a request to itself, because this would create an endless loop.
+  // If the request is for this node, the node answers directly. Forwarding the request would create an endless loop.
   if (brokerId === options.nodeId) {
     const host = options.log.find();
     if (!host.ok) return noLogDirs(brokerId, host.problem);
@@ -139,7 +139,8 @@ async function logDirsOf(
     };
   }
   if (state === 'fenced') return noLogDirs(brokerId, unreachableBroker(brokerId));
-  // The other broker does not know the user, so this node must remove the hidden topics from the logs and the sizes.
+  // The other broker does not know the user, so its response can contain topics that the user may not describe. This
+  // node removes these topics from the list of logs and from the total sizes.
   const isClient = context.identity?.type === 'client';
   const call = {
     context,

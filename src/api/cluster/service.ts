@@ -117,8 +117,8 @@ export function clusterService(options: ClusterServiceOptions): Service {
 }
 
 /**
- * Replaces the name of a topic with its id if the client is not allowed to describe the topic. These topics stay in the
- * image, because the cluster must not appear healthy while one of them has a problem.
+ * Replaces the name of a topic with its id if the client is not allowed to describe the topic. The function does not
+ * remove such a topic. Otherwise, the cluster could appear healthy while this topic has a problem.
  */
 function withoutHiddenNames(identity: Identity | undefined, image: MetadataImage): MetadataImage {
   const visible = visibleTo(identity, image);

@@ -67,8 +67,8 @@ export function silentNodesFinder({ nodeId: ownId, nodes, clock }: SilentNodesOp
     const silent = await Promise.all(
       [...endpointsOf].map(async ([id, endpoints]) => {
         const response = await askQuorum(context, endpoints);
-        // Only the error `leader-not-available` means that the node did not respond. All other errors come from the
-        // node itself.
+        // Only the error `leader-not-available` means that the node did not respond. Every other error is a response
+        // from that node.
         const hasResponded = response.ok
           ? response.value.clusterId === quorum.clusterId
           : response.problem.error !== 'leader-not-available';

@@ -54,7 +54,8 @@ export async function callCoordinator<Request extends GroupRequest, Reply>(
   request: Request,
 ): Promise<Result<Reply, ApiProblem>> {
   if (context.originalPeer !== undefined) {
-    // A request is forwarded at most once. Otherwise, nodes could forward it forever.
+    // Another node has forwarded this request. This node does not forward it again, because that could cause an endless
+    // loop.
     const host = log.find();
     return host.ok ? method.handle({ ...log, host: host.value, context }, request) : host;
   }

@@ -64,8 +64,8 @@ export function groupsTopicMissing(group: GroupId): ApiProblem {
 }
 
 /**
- * The replication factor depends on the number of registered brokers, including stopped brokers. If only running
- * brokers counted, a topic created while the cluster starts would get only one replica.
+ * The replication factor depends on the number of registered brokers, including stopped brokers. While the cluster
+ * starts, only one broker may be running. If stopped brokers did not count, the topic would then get only one replica.
  */
 function commandFor(name: CoordinatorTopic, image: MetadataImage): CreateTopic {
   const isChosen = configValue(image, { scope: 'cluster' }, 'default.replication.factor') !== 'auto';

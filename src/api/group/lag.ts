@@ -70,8 +70,8 @@ async function lagOf(
 
 /**
  * Skips the markers and aborted batches at the offset `from`. Many consumers commit the offset after their last record,
- * and a marker can be at this offset. Without the skip, a group would show a lag even after it has processed all
- * records.
+ * and a marker can be at this offset. If the marker counted as a record, a group would show a lag even after it has
+ * processed all records.
  */
 async function findNextRecord(
   reads: LeaderReads,
@@ -93,8 +93,8 @@ async function findNextRecord(
 type PartitionOffsets = ReadonlyMap<TopicId, ReadonlyMap<number, Offset>>;
 
 /**
- * Computes the total lag of each group from its committed offsets. All groups share the same few requests to each
- * broker. `image` contains only the topics that the client can see.
+ * Computes the total lag of each group from its committed offsets. The function sends only a few requests to each
+ * broker, for all groups together. `image` contains only the topics that the client can see.
  */
 export async function withTotalLag(
   reads: LeaderReads,

@@ -131,7 +131,10 @@ function limitProblem(name: string, problem: Extract<GroupRefusal, { type: 'limi
   };
 }
 
-/** The metadata of this broker may be behind. The client does not retry a call that fails with `unknown-topic`. */
+/**
+ * The metadata of this broker may be outdated, so the client should retry. The error is not `unknown-topic`, because
+ * the client does not retry after that error.
+ */
 function unknownPartition(name: string): ApiProblem {
   return {
     error: 'coordinator-not-available',

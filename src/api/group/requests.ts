@@ -121,8 +121,8 @@ export async function handleCommit(
   const missing = found.value.find((place) => !partitionExists(call.host.image, place));
   if (missing !== undefined && member === undefined)
     return refused(noSuchPartition({ ...missing, topic: topicName(call.host.image, missing.topicId) }));
-  // The coordinator decides for a member. A partition that the coordinator has assigned exists, even if the metadata of
-  // this node does not contain it yet.
+  // If a member commits an offset for an unknown partition, the coordinator decides whether to accept it. The
+  // coordinator may have assigned a new partition that is not in the metadata of this node yet.
   const commit = { groupId: group, member, offsets: found.value, hasUnknownPartition: missing !== undefined };
   const command: GroupCommand =
     producer === undefined
@@ -254,8 +254,9 @@ export function findOffsets(
 }
 
 /**
- * Returns the selected partition numbers of each topic, without duplicates. If a selector has no numbers, the function
- * adds the result of `allOf`. It calls `allOf` at most once per topic, so repeated selectors do not multiply the work.
+ * Returns the selected partition numbers of each topic, without duplicates. If a selector has no partition numbers, the
+ * function uses the partitions that `allOf` returns. It calls `allOf` at most once per topic, so repeated selectors do
+ * not multiply the work.
  */
 export function findPartitions(
   image: MetadataImage,
@@ -387,7 +388,7 @@ function ownedPartitions(image: MetadataImage, { members, state }: Group): (read
   ];
 }
 
-/** Returns all partitions that have a committed offset, or that are or will be assigned to a member. */
+/** Returns all partitions that have a committed offset, or that are in the current or target assignment of a member. */
 function partitionsOfGroup(image: MetadataImage, group: Group): ReadonlyMap<TopicId, ReadonlySet<number>> {
   const targets = Array.from(group.members.values(), ({ target }) => target);
   const owned = ownedPartitions(image, group).map(([, partitions]) => partitions);

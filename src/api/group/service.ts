@@ -140,7 +140,7 @@ export function groupService(options: GroupServiceContext): Service {
   };
 }
 
-/** Without this error, a client could change the offsets in the open transaction of another user. */
+/** Without this check, a client could change the offsets in the open transaction of another user. */
 const producerFromClient = atField(
   'invalid-request',
   'producer_id',
@@ -162,7 +162,8 @@ async function heartbeat(
   const allowed = subscribed.ok ? checkTopics(context, image, ownedByName, 'describe') : subscribed;
   const reply = allowed.ok ? await callCoordinator(options, context, heartbeatMethod, request) : allowed;
   if (!reply.ok) return reply;
-  // The assignment is filtered, because a client can send the id of another member.
+  // A client can send the id of another member, and get that member's assignment. The node therefore removes the topics
+  // that the client may not describe.
   const assigned = reply.value.assigned.filter(({ topic }) => canDescribe(context, image, topic));
   return ok({ ...reply.value, assigned });
 }
@@ -327,7 +328,7 @@ async function listGroups(
     return host.ok ? listMethod.handle({ ...options.log, host: host.value, context }, request) : host;
   }
   const { page, maxAgeMs = 0, ...selection } = request;
-  // The lists of two users differ if the users have different permissions.
+  // The cache key contains the identity, because users with different permissions get different lists.
   const key = JSON.stringify([selection, context.identity]);
   const known = latestList.find(key, page.token === '' ? maxAgeMs : listMsMax);
   if (known !== undefined) return ok(pageOfGroups(known, page));

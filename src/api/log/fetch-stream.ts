@@ -76,7 +76,7 @@ class FetchStream implements StreamHandlers, OpenStream {
   readonly #readable = new Set<Subscription>();
   #replies: Reply[] = [];
   #readsRunning = 0;
-  /** If the user has exceeded its quota, this promise resolves when the stream may read again. */
+  /** If the user has exceeded its quota, the stream must wait. This promise resolves when the stream may read again. */
   #turn: Promise<void> | undefined;
   #hasEnded = false;
   #isClosed = false;
@@ -140,7 +140,8 @@ class FetchStream implements StreamHandlers, OpenStream {
     if (this.#isClosed) return;
     const partition = { topicId: request.topicId, partition: request.partition };
     this.#end(this.#subscriptions.get(nameOf(partition)));
-    // A failed subscription counts towards the limit until its error is sent. The waiting error also uses memory.
+    // A failed subscription counts towards the limit until its error is sent. The reason is that the unsent error also
+    // uses memory.
     if (this.#subscriptions.size + this.#replies.length >= subscriptionsMax) return this.refuse(tooManySubscriptions);
     const subscription: Subscription = { request, partition, from: request.from, pending: undefined, isOver: false };
     this.#subscriptions.set(nameOf(partition), subscription);
@@ -187,7 +188,7 @@ class FetchStream implements StreamHandlers, OpenStream {
       .then(() => {
         const turn = this.#turn;
         this.#turn = undefined;
-        // Other streams can read while this stream waits.
+        // Other streams can read while this stream waits for the end of its quota delay.
         return turn === undefined ? this.#onReadDone() : turn.then(() => this.#onReadDone());
       })
       .catch(this.#host.onBug);

@@ -121,7 +121,8 @@ export class LeaderClient {
     const host = log.find();
     if (!host.ok || host.value.brokerId !== brokerId)
       return this.#forward(method, endpoints, { context, request, waitMs: remainingMs + responseMs });
-    // Each attempt gets a new abort signal, so that listeners do not accumulate on the signal of the client.
+    // Each attempt gets a new abort signal, because otherwise every attempt would add event listeners to the signal of
+    // the client.
     const ownContext = { ...context, deadlineAtMs: deadlineMs, cancelled: new AbortController().signal };
     return method.handle({ ...log, host: host.value, context: ownContext }, request);
   }

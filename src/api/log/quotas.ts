@@ -1,9 +1,9 @@
 /**
  * Quotas of users. Each node enforces them separately. If a user writes or reads too many bytes per second, the node
  * delays the responses. A client has a limited number of bytes in flight, so a delayed response also slows down the
- * next requests of this client. A client can avoid the delay, for example by cancelling its calls. So if a user is far
- * above its quota, the node stops writing or reading records for this user. If a call exceeds the quota for requests or
- * connections, the node rejects the call.
+ * next requests of this client. However, a client can avoid the delay, for example by cancelling its calls. So if a
+ * user is far above its quota, the node stops writing or reading records for this user. If a call exceeds the quota for
+ * requests or connections, the node rejects the call.
  */
 import { RateLimits } from '../../base/rate-limits.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -79,8 +79,8 @@ export class UserQuotas implements TransferQuotas {
   }
 
   /**
-   * Counts an operation that costs `seconds` seconds of the quota. Returns the delay for its response, which is at most
-   * `delayMsMax`.
+   * Counts an operation towards the quota. `seconds` is the time that the operation would take at the allowed rate.
+   * Returns the delay for its response, which is at most `delayMsMax`.
    */
   #delayMs(key: string, seconds: number, rememberedMs: number): number {
     const usedMs = this.#limits.use(key, { costMs: 1000 * seconds, nowMs: this.#clock.monotonicMs(), rememberedMs });
@@ -103,7 +103,9 @@ export class UserQuotas implements TransferQuotas {
     return connected;
   }
 
-  /** Returns the reason if the user has too many connections. Otherwise, the caller must later call `disconnect`. */
+  /**
+   * Returns an error if the user has too many connections. After a success, the caller must later call `disconnect`.
+   */
   connect({ identity, peer }: Client, image: Quotas): Result<void, ApiProblem> {
     if (identity?.type !== 'client') return ok(undefined);
     const { connectionsMax } = quotaOf(identity.name, image) ?? {};
@@ -130,8 +132,8 @@ function quotaOf(user: string, { quotas }: Quotas): Quota | undefined {
 }
 
 /**
- * The key of the bucket contains the rate, so a changed quota gets a new bucket, and delays from the old quota no
- * longer apply.
+ * The key of the token bucket contains the rate. A changed quota therefore gets a new bucket, and delays from the old
+ * quota no longer apply.
  */
 function byteLimitOf({ identity }: Requester, image: Quotas, direction: TransferDirection) {
   if (identity?.type !== 'client') return undefined;

@@ -127,12 +127,12 @@ export const waitMsMax = 30_000;
 export const partitionBytesDefault = 1024 * 1024;
 /**
  * Approximate maximum number of bytes that a fetch scans for aborted transactions. For a longer transaction, the client
- * needs several fetches. Between them, the broker can serve other clients.
+ * needs several fetches. Between these fetches, the broker can serve other clients.
  */
 const searchBytesMax = 4 * 1024 * 1024;
 /**
- * The metadata of this node may not contain the latest producer ids yet. But an id counts as never assigned if it
- * exceeds the highest known id by at least this number.
+ * The metadata of this node may not contain the latest producer ids yet. For an unknown id, the node therefore asks the
+ * client to retry. However, an id counts as never assigned if it exceeds the known ids by at least this number.
  */
 const producerIdsAheadMax = 1_000_000;
 /**
@@ -194,7 +194,8 @@ export async function produce(
   const hasRoom = waiting.reserve(context.peer, bytes);
   const quotaProblem = call.quotas.findProblem(context, call.host.image, 'produce');
   const decompression = { remainingBytes: decompressedBytesMax(bytes) };
-  // All batches reach their partitions before the first `await`, because batches must keep their order.
+  // The code passes all batches to their partitions before the first `await`. Otherwise, the batches of a later request
+  // could reach a partition first.
   const results = await Promise.all(
     partitions.map((batch): Promise<PartitionResult<ProduceResult>> => {
       const { ownedBatch, leaderEpoch, expectedEndOffset, ...place } = batch;
@@ -255,8 +256,8 @@ interface BatchToWrite extends Pick<ProduceRequest, 'transactionalId'> {
 
 /**
  * The ACLs contain transactional ids, but a partition knows only producer ids. Without a check by the coordinator, a
- * client could write into another user's open transaction. It would only have to combine its own transactional id with
- * that user's producer id.
+ * client could write into another user's open transaction. The client would only have to send its own transactional id
+ * together with that user's producer id.
  */
 function needsOwnerCheck(
   { host, context }: LogCall,
@@ -350,7 +351,8 @@ function prepareBatch(
   const checked = checkProducedBatch(ownedBatch, rules);
   if (!checked.ok) return batchProblem(checked.problem);
   const { producerId: id, isTransactional } = checked.value;
-  // The length is limited, because the broker sends the transactional id to the coordinator once for each batch.
+  // The length of the transactional id is limited, because the broker sends the transactional id to the coordinator
+  // once for each batch.
   const lengthMax = transactionLimits.transactionalIdLengthMax;
   if (isTransactional && transactionalId.length > lengthMax)
     return { error: 'invalid-request', message: `the transactional id is longer than ${lengthMax} characters` };

@@ -48,8 +48,8 @@ export class LogMetrics {
   }
 
   /**
-   * Writes the metrics of all topics, and removes the metrics of deleted topics. If a topic is created again with the
-   * same name, its metrics therefore begin at 0.
+   * Writes the metrics of all topics, and removes the metrics of deleted topics. If a deleted topic is created again,
+   * its metrics begin at 0.
    */
   write(page: MetricsPage, { topics }: MetadataImage): void {
     for (const [topicId, { recordsIn, bytesIn, bytesOut }] of this.#topics) {

@@ -136,7 +136,8 @@ export class MetadataClient {
     if (!quorum.ok) return quorum;
     if (request.isInternal === true) return this.#change(context, type, request);
     const { command } = request;
-    // With outdated metadata, the node could accept a command from a user that has lost its permission.
+    // The ACL check uses a linearizable read. With outdated metadata, the node could accept a command from a user that
+    // has lost its permission.
     const known =
       context.identity?.type === 'client' ? await this.read(context, 'linearizable') : ok(quorum.value.image);
     if (!known.ok) return known;

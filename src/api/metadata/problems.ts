@@ -310,7 +310,8 @@ export function requestIdReused(requestId: string): ApiProblem {
 }
 
 /**
- * The parameter `why` must not contain the field name, because the command line has a different name for this field.
+ * The parameter `why` must not contain the field name, because the command line shows the same message, but has a
+ * different name for this field.
  */
 export function atField(error: ApiProblem['error'], field: string, why: string): ApiProblem {
   return { error, message: why, metadata: { field }, violations: [{ field, description: why }] };

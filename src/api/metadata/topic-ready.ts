@@ -28,7 +28,8 @@ export async function waitUntilServed(
   clientContext: RequestContext,
   topicId: TopicId,
 ): Promise<boolean> {
-  // The calls to the leaders skip the ACL checks, because the client may have no permission to describe its new topic.
+  // The calls to the leaders skip the ACL checks, because the client may be allowed to create the topic but not to
+  // describe it.
   const context = { ...clientContext, identity: undefined };
   const deadlineMs = Math.min(replyDeadlineMs(context.deadlineAtMs, clock), clock.monotonicMs() + waitMsMax);
   let waiting: readonly number[] | undefined;

@@ -145,7 +145,10 @@ class MetadataWatch implements ResponseSender {
     }
   }
 
-  /** The client gets the id of each deleted topic, because the node no longer knows the name to check the ACLs. */
+  /**
+   * A deleted topic is never hidden, so every client gets its id. An ACL check would need the topic name, which the
+   * node no longer knows.
+   */
   #isHidden(topicId: TopicId): boolean {
     const image = this.#quorum?.image;
     if (image?.topics.has(topicId) !== true) return false;
@@ -249,8 +252,9 @@ export class MetadataWatches {
   }
 
   /**
-   * Ends one watch of the user that has the most watches, so that a user cannot block other users. Does nothing and
-   * returns false if the new watch would give `user` the most watches.
+   * Makes room for a new watch: finds the user with the most watches, and ends that user's oldest watch. This way, one
+   * user cannot block the others. If `user` would have the most watches with the new one, the method does nothing and
+   * returns false.
    */
   #makeRoomFor({ user }: MetadataWatch): boolean {
     const counts = new Map<string, number>();

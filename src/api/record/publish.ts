@@ -1,7 +1,7 @@
 /**
  * RecordService/Publish: combines records into batches and sends the batches to the leaders of their partitions. A
- * partition remembers a limited number of producers. So on this node, all clients of a user share one producer id per
- * partition.
+ * partition remembers a limited number of producers. To use few producer ids, all clients of a user on this node share
+ * one id per partition.
  */
 import { assert } from '../../base/assert.ts';
 import type { ErrorName } from '../../base/errors.ts';
@@ -78,7 +78,9 @@ export class PublishQueues {
     return published;
   }
 
-  /** Each user has its own queues, because a quota delay blocks all batches in a queue. */
+  /**
+   * Each user has its own queues, because a quota delay blocks all batches in a queue, and must not affect other users.
+   */
   #queueOf({ place: { topicId, partition }, context: { identity } }: BatchToPublish): PublishQueue {
     const name = `${topicId}-${partition} ${identity?.type === 'client' ? identity.name : ''}`;
     const queue = this.#queues.get(name) ?? {
@@ -165,8 +167,8 @@ export async function publishRecords(
   const found = await findNamedTopic(options, context, { name: request.topic, createMissing: true });
   if (!found.ok) return found;
   const { topic, image } = found.value;
-  // The node checks the permission before it sends a batch. Otherwise the leader would reject the batch, and the queue
-  // of the partition would need a new producer id.
+  // The node checks the permission before it sends a batch. The leader would also reject the batch, but after that
+  // error the queue of the partition would need a new producer id.
   const problem = findTopicProblem(context, image, { operation: 'write', topicId: topic.topicId });
   if (problem !== undefined) return refused(problem);
   const { partition } = request;

@@ -282,7 +282,7 @@ class RecordStream implements ResponseSender, OpenStream {
     const responseBytesMax = this.#options.log.messageBytesMax - responseRoomBytes;
     this.#isBusy = true;
     // A new leader needs some time before it can return existing records. Without `follow`, this fetch waits for the
-    // records. With `follow`, the method `#wait` does the waiting.
+    // records. With `follow`, this fetch returns immediately, and the method `#wait` waits instead.
     const maxWaitMs = follow ? 0 : followWaitMs;
     this.#fetch(range, maxWaitMs, readBytesMax)
       .then(async (read) => {

@@ -129,7 +129,7 @@ function findJson(text: string): { readonly json: JsonValue } | string {
   } catch {
     return 'the value is not JSON';
   }
-  // This check comes first, because `JSON.stringify` would overflow the stack.
+  // The depth is checked first, because `JSON.stringify` would overflow the stack on a deeply nested value.
   if (depthOf(text) > jsonDepthMax) return `the value is JSON with more than ${jsonDepthMax} nested levels`;
   if (halfCharacter.test(JSON.stringify(json)))
     return 'the value contains half of a UTF-16 surrogate pair, which protobuf cannot encode';
@@ -184,17 +184,23 @@ export interface PartitionReadRange {
 const pageBytes = 64 * 1024;
 const mebibyte = 1024 * 1024;
 /**
- * Maximum decompressed size of a batch. The maximum batch size of a topic is smaller, because it applies to the
- * compressed batch. The client library allows larger decompressed batches, but a node must not block its event loop
- * with a long decompression.
+ * Maximum decompressed size of a batch. The limit is higher than the maximum batch size of a topic, which applies to
+ * the compressed batch. It is lower than the limit of the client library, because a long decompression would block the
+ * event loop of the node.
  */
 const decompression: DecompressionLimits = { freeBytes: 12 * mebibyte, ratioMax: 1, bytesMax: 12 * mebibyte };
 const decompressedBytesMax = mebibyte;
 /** A search pauses after this many non-matching records, so that it does not block the event loop. */
 const mismatchesMax = 10_000;
-/** A small compressed batch can contain millions of empty headers, and each header becomes an object. */
+/**
+ * Maximum number of headers of a record in a response. Each header becomes an object, and even a small compressed batch
+ * can contain millions of empty headers.
+ */
 const headersMax = 10_000;
-/** Each field counts with this additional size, so that empty records and empty headers also fill a page. */
+/**
+ * The size of a page includes this overhead for each field. Otherwise, empty records and empty headers would never fill
+ * a page.
+ */
 const fieldOverheadBytes = 8;
 const useConsumer = 'read the record with a consumer, for example: odradek consume';
 

@@ -1,6 +1,7 @@
 /**
- * RecordService/Search: reads a topic like RecordService/Read, and returns the records that match a filter. A search
- * pauses four times as long as it works, so it uses at most a fifth of the node's processor time.
+ * RecordService/Search: reads a topic like RecordService/Read, and returns the records that match a filter. After each
+ * step, a search pauses for four times the duration of the step. It therefore uses at most a fifth of the node's
+ * processor time.
  */
 import { ClientShares } from '../../base/client-shares.ts';
 import { ComputationLimiter } from '../../base/semaphore.ts';

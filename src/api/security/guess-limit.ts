@@ -1,6 +1,6 @@
 /**
  * Limits the speed at which an attacker can try passwords. The limit applies to each pair of user and address
- * separately, so a program with an outdated password does not affect other programs.
+ * separately, so a program with an outdated password does not block other users or other addresses.
  */
 import { networkOf } from '../../base/endpoint.ts';
 import { RateLimits } from '../../base/rate-limits.ts';

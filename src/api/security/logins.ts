@@ -40,8 +40,8 @@ const checkMs = 1000;
  */
 const earlyMessageLimits = { connectionBytesMax: 16 * 1024 * 1024, listenerBytesMax: 64 * 1024 * 1024 };
 /**
- * Memory that a stored message needs in addition to its bytes. This overhead limits the number of empty messages, which
- * flow control does not limit.
+ * Memory that a stored message needs in addition to its bytes. Flow control does not limit empty messages. Because of
+ * this overhead, they count towards the memory limit.
  */
 const messageOverheadBytes = 512;
 
@@ -49,7 +49,7 @@ export class Logins {
   readonly #options: LoginsOptions;
   readonly #sessions = new Set<Session>();
   readonly #earlyMessages = new PeerMemoryBudget(earlyMessageLimits);
-  /** Logins with tokens. Each key is one hash over the client's address and the token. */
+  /** Logins with tokens. Each key is a hash of the client's address and the token together. */
   readonly #tokens = new Map<string, Login>();
   #timer: Timer | undefined;
 

@@ -90,8 +90,8 @@ export class Passwords {
    * client.
    *
    * If an address has sent too many wrong passwords for a user, the node blocks new logins of this user from this
-   * address. Even the correct password is rejected. Otherwise, an attacker could guess the password. Connections on
-   * which the user has already logged in can continue.
+   * address. Even the correct password is rejected. Otherwise, an attacker could continue to try passwords. Connections
+   * on which the user has already logged in can continue.
    */
   #findResult(login: TypedPassword, peer: string): Result<Login, ApiProblem> | undefined {
     const { user, password } = login;
@@ -117,8 +117,9 @@ export class Passwords {
   }
 
   /**
-   * Returns a promise only if the password must be hashed. Otherwise, the result is returned synchronously, so most
-   * calls of an attacker are cheap for the node. `peer` is the address of the client.
+   * Returns a promise only if the password must be hashed. In all other cases, the method returns the result
+   * synchronously. Most calls of an attacker need no hashing, so they are cheap for the node. `peer` is the address of
+   * the client.
    */
   check(login: TypedPassword, peer: string): Result<Login, ApiProblem> | Promise<Result<Login, ApiProblem>> {
     const known = this.#findResult(login, peer);
@@ -145,7 +146,8 @@ export class Passwords {
       audit.onFailedLogin(peer, user);
       return refused(wrongPassword);
     }
-    // If the password has changed during the check, `#findResult` ignores the stored result.
+    // If the password has changed during the check, `#findResult` ignores the stored result, and the node checks the
+    // password again.
     return this.#findResult(login, peer) ?? this.#verify(login, peer);
   }
 

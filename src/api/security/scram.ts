@@ -53,8 +53,8 @@ export async function matchesPassword(
 
 /**
  * Name of a user without a password. The metadata contains a random credential for this user. For a login with an
- * unknown user name, every node calculates the same salt from this credential. If two nodes returned different salts,
- * an attacker would know that the user does not exist.
+ * unknown user name, every node calculates the same salt from this credential. A real user has the same salt on all
+ * nodes, so different salts would show an attacker that the user does not exist.
  */
 export const saltUser = 'odradek.salts';
 

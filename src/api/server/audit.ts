@@ -26,7 +26,7 @@ export class AuditLog {
   readonly #warnings: LimitedWarnings;
   /**
    * Limits the warnings about rejected requests. Each pair of user and operation has its own limit, so that the
-   * warnings about one user cannot hide those about other users.
+   * warnings about one user cannot suppress the warnings about other users.
    */
   readonly #denials: LimitedWarnings;
 

@@ -1,6 +1,6 @@
 /**
- * Pages of the lists that the API returns. A page token contains the last key of a page. So if a row exists during the
- * whole listing, it appears on exactly one page.
+ * Pages of the lists that the API returns. A page token contains the last key of a page. The next page begins after
+ * this key. So if a row exists during the whole listing, it appears on exactly one page.
  */
 import type { OrderedKey, OrderedMap } from '../../base/ordered-map.ts';
 import { ok, refused, type Result } from '../../base/result.ts';

@@ -135,7 +135,9 @@ function incomplete(method: string): ApiProblem {
   };
 }
 
-/** A call with one request and a stream of responses. When the call has ended, it drops all further responses. */
+/**
+ * A call with one request and a stream of responses. After the call has ended, this class drops all further responses.
+ */
 export class StreamedCall<Request> {
   readonly context: RequestContext;
   readonly request: Request;

@@ -54,8 +54,8 @@ class MessageRelay {
 /**
  * Returns a function that checks the permission of the client before each response. The check is repeated because the
  * ACL of the client can be deleted while the stream is open. The target node cannot check the permission, because it
- * does not know the client. The client always gets the first response, because the request may already have changed the
- * cluster.
+ * does not know the client. The first response is not checked: the request may already have changed the cluster, so the
+ * client must get the result.
  */
 function accessCheck(context: RequestContext, findImage: () => Result<MetadataImage, ApiProblem>) {
   let isFirst = true;
@@ -78,8 +78,8 @@ function onlyOnce(accept: (ownedMessage: Uint8Array) => void, refuse: () => void
 
 /**
  * Implements a method by forwarding each call to another node. `find` returns the connection to a node that can handle
- * the call. `findImage` returns the metadata with the ACLs. The method must accept exactly one request message.
- * Otherwise, a client could send any number of empty messages, because they use no credit.
+ * the call. `findImage` returns the metadata with the ACLs. The forwarded method must have exactly one request message.
+ * If more were allowed, a client could send any number of empty messages, because they use no credit.
  */
 export function relayMethod(
   find: () => Result<Channel, ApiProblem>,

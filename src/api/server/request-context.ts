@@ -94,8 +94,8 @@ export function hostOfCaller({ peer, originalPeer }: Pick<RequestContext, 'peer'
 }
 
 /**
- * Returns the headers that describe the client of a forwarded request. Kafka clients and HTTP clients can send any text,
- * but the header of a gRPC call accepts only printable ASCII.
+ * Returns the headers that describe the client of a forwarded request. The function converts the values to printable
+ * ASCII. Kafka clients and HTTP clients can send any text, but gRPC headers allow no other characters.
  */
 export function forwardedHeaders({
   clientId,

@@ -32,8 +32,8 @@ import {
 export interface CallHooks {
   authorize(context: RequestContext): Result<void, ApiProblem>;
   /**
-   * Runs when the client has sent its last message. A client can open a call, and delay the request until its
-   * permission has been deleted.
+   * Checks the permission again when the client has sent its last message. Without this check, a client could open a
+   * call now, and send the request after it has lost the permission.
    */
   authorizeAgain(context: RequestContext): Result<void, ApiProblem>;
   /** Runs when a call ends, if `authorize` has accepted the call. */

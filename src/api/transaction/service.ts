@@ -103,7 +103,8 @@ async function callCoordinator(
   transactionalId: string,
 ): Promise<Result<TransactionDescription, ApiProblem>> {
   if (context.originalPeer !== undefined) {
-    // A request is forwarded at most once. Otherwise, nodes could forward it forever.
+    // Another node has forwarded this request. This node does not forward it again, because that could cause an endless
+    // loop.
     const host = log.find();
     return host.ok ? method.handle({ ...log, host: host.value, context }, transactionalId) : host;
   }

@@ -65,7 +65,8 @@ export async function transact(
     handle: (call, given) => runTransaction(options, call, given),
   };
   if (context.originalPeer !== undefined) {
-    // A request is forwarded at most once. Otherwise, nodes could forward it forever.
+    // Another node has forwarded this request. This node does not forward it again, because that could cause an endless
+    // loop.
     const host = log.find();
     if (!host.ok) return host;
     const problem = findRequestProblem(host.value.image, request);
@@ -147,8 +148,8 @@ async function runTransaction(
     ...producer,
   });
   if (ended.type === 'done') {
-    // The node waits until all partitions know the outcome, so that this transaction no longer blocks consumers when
-    // the call returns.
+    // The node waits until all partitions know the outcome, and only then returns. After the call, this transaction
+    // therefore no longer blocks consumers.
     await call.host.transactions.waitUntilApplied(transactionalId);
     return problem === undefined ? ok(undefined) : refused(abortedProblem(problem));
   }
@@ -222,7 +223,8 @@ async function begin(
   { host: { image, transactions, producerIds } }: LogCall,
   { transactionalId, requestNumber, partitions, offsets, deadlineMs }: TransactionToBegin,
 ): Promise<Result<Extract<TransactionAnswer, { type: 'begun' }>, ApiProblem>> {
-  // The coordinator keeps these objects in memory, so they must not contain the batches.
+  // The coordinator keeps these objects in memory, so the code copies only the topic ids and partition numbers, without
+  // the batches.
   const places = partitions.map(({ topicId, partition }) => ({ topicId, partition }));
   const groups = [...new Set(offsets.map(({ group }) => group))];
   const coordinator = findTransactionCoordinator(image, transactionalId)?.key.partition;
@@ -248,7 +250,7 @@ async function begin(
   }
 }
 
-/** Each attempt writes the same sequence numbers, so the partition detects batches that it already contains. */
+/** Each attempt writes the same sequence numbers, so the partition can detect duplicates. */
 async function writeBatches(
   { options: { leaders }, call: { context }, producer, deadlineMs }: RunningTransaction,
   transactionalId: string,

@@ -51,8 +51,8 @@ interface Observation {
 
 const observeIntervalMs = 100;
 /**
- * Maximum number of log end positions that this broker remembers per partition. If the log grows continuously, these
- * positions cover the last minute.
+ * For each partition, this broker remembers at most this many past positions of the log end. If the log grows
+ * continuously, these positions cover the last minute.
  */
 const observationsMax = 600;
 

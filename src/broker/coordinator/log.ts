@@ -124,7 +124,7 @@ export class CoordinatorLog<Entry extends { readonly type: string }> {
 
   /**
    * Returns undefined if a record is too large for a batch. The limits of the coordinators should prevent such records.
-   * But clients choose the contents, so a missing limit must not end the broker.
+   * But if a limit is missing, a client could cause such a record, and this must not crash the broker.
    */
   #batchesOf(entries: readonly Entry[]): Uint8Array[] | undefined {
     const { codec, clock } = this.#options;
@@ -144,9 +144,9 @@ export class CoordinatorLog<Entry extends { readonly type: string }> {
   }
 
   /**
-   * Writes one batch. The produce request has a deadline of one day. With a shorter deadline, the request could time
-   * out, and the batch could still be committed later. If another broker becomes the leader, the request ends
-   * immediately.
+   * Writes one batch. The produce request has a deadline of one day. The deadline is long because a timeout would leave
+   * the outcome unknown: the batch could still be committed later. If another broker becomes the leader, the request
+   * ends immediately.
    */
   #produce(ownedBatch: Uint8Array): Promise<ProduceOutcome['type']> {
     const { partitionHandle, leaderEpoch, clock, usesDiskReserve } = this.#options;

@@ -107,9 +107,9 @@ const retryMs = 50;
 const immediately: Schedule = { kind: 'now' };
 
 /**
- * The driver of one coordinator. Until the log is loaded, the shard answers each request with `loading`. An earlier
- * answer could wrongly say that a group has no committed offsets (G7). If the outcome of a write is unknown, the shard
- * loads the log again.
+ * The driver of one coordinator. Until the log is loaded, the shard answers each request with `loading`. With a partly
+ * loaded log, the coordinator could wrongly answer that a group has no committed offsets (G7). If the outcome of a
+ * write is unknown, the shard loads the log again.
  */
 export class CoordinatorShard<Command, Answer, Event extends object, Effect extends object> {
   readonly leaderEpoch: LeaderEpoch;
@@ -195,7 +195,8 @@ export class CoordinatorShard<Command, Answer, Event extends object, Effect exte
         clock,
         limits: driverLimitsDefault,
       });
-      // On its first event, the coordinator completes the changes that its predecessor left unfinished.
+      // This tick is the coordinator's first event. It makes the coordinator complete the unfinished changes of the
+      // previous coordinator.
       this.#tick();
       return;
     }

@@ -100,7 +100,7 @@ export class LogCompactor {
     const { key, log, view } = driver;
     let sinceMs = clock.monotonicMs();
     const throttle = async (bytes: number): Promise<boolean> => {
-      // This pause must be short, because a log cannot be closed before the end of the pause.
+      // `pauseMsMax` limits the pause, because the log cannot be closed during the pause.
       const restMs = restsPerPiece * (clock.monotonicMs() - sinceMs);
       await delay(clock, Math.min(pauseMsMax, Math.max(restMs, (bytes * 1000) / rate.bytesPerSecond)));
       sinceMs = clock.monotonicMs();

@@ -31,8 +31,8 @@ export interface DiskSpaceMonitorOptions {
 const checkIntervalMsMin = 20;
 const checkIntervalMsMax = 1000;
 /**
- * Delay between the start of the broker and the creation of the reserve file. With this delay, short tests do not write
- * the file.
+ * Delay between the start of the broker and the creation of the reserve file. Short tests end before this delay, so
+ * they do not have to write the file.
  */
 const reserveFileAfterMs = 10_000;
 /**
@@ -142,9 +142,9 @@ export class DiskSpaceMonitor {
   }
 
   /**
-   * Returns the delay before the next check. At the current write rate, the broker uses at most half of the remaining
-   * space within this delay. Each delay is at most twice as long as the previous delay, because the write rate can
-   * increase suddenly.
+   * Returns the delay before the next check. The delay is so short that, at the current write rate, at most half of the
+   * remaining space is used before the next check. Each delay is at most twice as long as the previous delay, because
+   * the write rate can increase suddenly.
    */
   #nextCheckMs(remainingBytes: number): number {
     const { clock, appendedBytes, logs } = this.#options;
@@ -197,8 +197,9 @@ const reportAgainMs = 10_000;
 
 /**
  * Reports the replicas on a full disk to the controller, so that in-sync replicas on other brokers become the leaders.
- * If no other replica is in sync, the broker does not report its replica, and the replica continues to serve reads.
- * Each call of `report` compares the current metadata with the disk state, so a lost report is repeated.
+ * If no other replica is in sync, the broker does not report its replica, and the replica continues to serve reads. If
+ * a report is lost, the metadata does not match the disk state. A later call of `report` detects this and repeats the
+ * report.
  */
 export class FullDiskReporter {
   readonly #brokerId: BrokerId;

@@ -52,8 +52,7 @@ export class LogScrubber {
   }
 
   /**
-   * The first scan of the logs starts after `roundMs`, because the broker has already checked the ends of the logs at
-   * its start.
+   * The first scan starts only after `roundMs`, because the broker has just checked the end of each log during startup.
    */
   start(): void {
     const { clock, rate } = this.#options;

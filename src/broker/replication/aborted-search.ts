@@ -30,7 +30,10 @@ export const searchReadBytes = 1024 * 1024;
  * Maximum number of concurrent scans of one log. Each scan serves one consumer. Other consumers wait until a scan ends.
  */
 const scansMax = 16;
-/** Another consumer can replace an unfinished scan if this many searches in a row have not used it. */
+/**
+ * An unfinished scan counts as abandoned if this many searches in a row have not used it. The scan of another consumer
+ * can then replace it.
+ */
 const abandonedAfter = 100;
 
 /** The part of the log that the search has read for one consumer: from `from` up to `next`. */
@@ -85,7 +88,8 @@ export class AbortedSearch {
       const read = await this.#log.read({ ...range, check: 'whole', into });
       if (!read.ok) return read;
       const { ownedBytes, nextOffset } = read.value;
-      // A search ends at the high watermark, even if a marker is missing because of an unclean election.
+      // An unclean election may have removed a marker. The search therefore stops at the high watermark, even if a
+      // transaction has not ended.
       if (ownedBytes.length === 0) break;
       limit.remainingBytes -= ownedBytes.length;
       replay(transactions, ownedBytes, highWatermark);

@@ -205,8 +205,9 @@ export class ReplicaAcceptor {
     }
     const problem = this.#findProblem(hello);
     if (problem !== undefined) {
-      // The sender retries, because this broker or the sender may not have received the newest registrations yet. A
-      // retry cannot succeed if the sender has connected to a wrong address. The acceptor logs only this problem.
+      // Most problems are temporary: one of the two brokers has not received the newest registrations yet, and the
+      // sender retries. The acceptor logs a problem only if the sender has connected to a wrong address, because
+      // retries cannot solve that problem.
       if (problem.type === 'other-cluster' || problem.type === 'other-broker')
         this.#reportOnce(`${hello.from} ${problem.type}`, { peer: call.peer, from: hello.from, problem });
       closeOnce(call, this.#statusOf(problem));
@@ -265,8 +266,8 @@ export class ReplicaAcceptor {
   }
 
   #refuse(call: AcceptedCall, why: string): void {
-    // The event log gets only one message per host, because each attempt of the peer uses a different port and can fail
-    // with a different error.
+    // The key contains only the host, so the event log gets one message per host. The port and the error can change
+    // with each attempt of the peer.
     const { peer } = call;
     this.#reportOnce(`${peer.slice(0, peer.lastIndexOf(':'))} unreadable`, { peer, why });
     this.#close(call, statusOf('invalid-argument', `invalid replication stream: ${why}`));

@@ -65,9 +65,9 @@ export class ControlQueue {
   }
 
   /**
-   * Reports a connection loss after a delay. Without the delay, the replicas would immediately start new replication
-   * sessions, which would also fail. When the other broker receives the report, it ends all replication sessions with
-   * this broker. `onReported` must end the same sessions on this broker.
+   * Reports a connection loss after a delay. When the other broker receives the report, it ends all replication
+   * sessions with this broker. `onReported` must end the same sessions on this broker. Without the delay, the replicas
+   * would immediately start new sessions, which would also fail.
    */
   reportLossLater(afterMs: number, onReported: () => void): void {
     this.#lossDelay ??= this.#options.clock.callAfterMs(afterMs, () => {

@@ -103,7 +103,7 @@ export class ReplicaLink {
     if (this.#connection !== undefined) this.#connection.hasSentMessages = true;
   }
 
-  /** Sends a message whose loss has no consequences for replicas. */
+  /** Sends a message that belongs to no replica. Its loss does not count for `hasLostMessages` of `onLost`. */
   sendUntracked(ownedParts: OwnedParts): void {
     const connection = this.#connection;
     assert(connection !== undefined && this.hasRoom, 'a message must be sent only when the stream has credit');
@@ -139,7 +139,7 @@ export class ReplicaLink {
     );
     const connection = new PeerConnection(channel, stream, openedMs);
     this.#connection = connection;
-    // If the endpoint is invalid, the stream has no credit, and `onClose` follows.
+    // If the endpoint is invalid, flow control blocks the stream, and the stream later calls `onClose`.
     if (this.hasRoom) this.sendUntracked(codec.encodeHello(hello));
     return connection;
   }
@@ -195,7 +195,7 @@ export class ReplicaLink {
     const leftBytes = connection.sentBytes + creditBytes - connection.windowBytes;
     // On a slow connection, the request for an acknowledgement waits behind data that was sent before it. The timeout
     // therefore starts again whenever the other broker has accepted more data. The last `windowBytes` bytes do not
-    // count as accepted, because the link can send them even to a crashed broker.
+    // count as accepted, because flow control lets the link send these bytes even if the other broker has crashed.
     const takenBytes = Math.max(connection.acknowledgedBytes, leftBytes - connection.windowBytes);
     if (takenBytes > connection.acknowledgedBytes && connection.ackRequestedMs !== undefined)
       connection.ackRequestedMs = nowMs;

@@ -73,7 +73,8 @@ export async function openReplica(
     epochs,
     producers,
     highWatermark: knownHighWatermark,
-    // Records at or above the offset `written` were never acknowledged.
+    // In a reopened log, only missing records below the offset `written` count as lost. Later records were never
+    // acknowledged.
     mayHaveLostRecords:
       report.lostStart !== undefined ||
       (reopenState === undefined ? lostUnflushed : logEndOffset < reopenState.written),

@@ -71,8 +71,8 @@ export class AssignedPartitionNumbers {
 
   /**
    * Call this method before each frame. If fewer than `partitionsMax` unused numbers remain, the method removes all
-   * assignments. The sender then assigns the numbers again. The sender must not reuse a number for another partition
-   * within a frame.
+   * assignments. The sender then assigns the numbers again. This must happen between frames, because a number must not
+   * change its partition within a frame.
    */
   beginFrame(partitionsMax: number): void {
     assert(partitionsMax <= this.#numbersMax, 'a frame must not contain more partitions than a stream has numbers', {

@@ -67,8 +67,9 @@ export class LatestEventQueue {
       if (submitted.ok || submitted.problem === 'stopped') return;
       this.#retryLater();
     }
-    // Deleting the old entry moves the event to the end of the map, so that the core receives the latest events in
-    // order. For example, if the log finds new damage after a repair, the core first receives the event for the repair.
+    // Deleting the old entry moves the event to the end of the map, so the core receives the pending events in the
+    // order in which they happened. For example, if the log finds new damage after a repair, the core first receives
+    // the event for the repair.
     this.#pending.delete(event.type);
     this.#pending.set(event.type, event);
   }
@@ -226,7 +227,8 @@ export class ReplicaDriver {
 
   static async open(options: ReplicaDriverOptions): Promise<Result<ReplicaDriver, OpenProblem>> {
     const { disk, path, clock, settings, brokerId, brokerEpoch, limits } = options;
-    // A log that has just been opened is already durable, so it reports no progress before the driver exists.
+    // The driver does not exist yet while the log opens. The driver misses no call of `onProgress`, because a newly
+    // opened log is already durable.
     const opened: { driver?: ReplicaDriver } = {};
     const replica = await openReplica(options, {
       on: disk,

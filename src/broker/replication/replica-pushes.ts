@@ -32,8 +32,8 @@ export class AppendStats {
   readonly produceLatency = new ProduceLatency();
   totalBytes = 0;
   /**
-   * Number of bytes that this broker appended as leader to partitions with an out-of-sync replica. Replicas that catch
-   * up must also receive these bytes.
+   * Number of bytes that this broker, as the leader, has appended to partitions that have an out-of-sync replica.
+   * Replicas that catch up must also receive these bytes.
    */
   catchUpBytes = 0;
   /**
@@ -146,9 +146,9 @@ export class RecentBatches {
 }
 
 /**
- * Delay before the leader sends a high watermark without batches. The next push often follows soon, and it also
- * contains the high watermark. Without this delay, half of all messages between replicas contained only a high
- * watermark. The delay adds to the latency of consumers that read from a follower.
+ * Delay before the leader sends a high watermark without batches. Often the leader sends a push during the delay. The
+ * push contains the high watermark, so no separate message is needed. Without this delay, half of all messages between
+ * replicas contained only a high watermark. The delay adds to the latency of consumers that read from a follower.
  */
 const positionsDelayMs = 5;
 
@@ -213,8 +213,8 @@ export class ReplicaPushes {
     if (positions !== undefined) positions.isSuperseded = true;
     this.#positions.delete(to);
     await new Promise<void>((resolve) => clock.callSoon(resolve));
-    // A push enters the queue of the connection only after its batches are in the log file. Until then, other
-    // partitions can use the connection.
+    // If the batches are neither in the cache nor in the log file, the push waits here for the write. In the queue of
+    // the connection, a waiting push would block other partitions.
     if (from >= this.#options.log.position.written && this.#recentBatches.find(effect) === undefined)
       await this.#written;
     const isSent = await peers.push(to, key, lane, async () => {
@@ -279,7 +279,8 @@ export class ReplicaPushes {
     const recent = this.#recentBatches.find(effect);
     const recentEnd = recent?.at(-1)?.nextOffset;
     if (recent !== undefined && recentEnd !== undefined) return pushMessage(effect, recent, recentEnd);
-    // The batches were in the cache when the push entered the queue, so they may not be in the log file yet.
+    // The cache may have dropped the batches while the push was in the queue. They may not be in the log file yet, so
+    // the method waits for the write.
     if (from >= log.position.written) await this.#written;
     const read = await log.read({ from, bytesMax, check: 'whole' }).catch(onReadFailed);
     if (read === undefined) return undefined;

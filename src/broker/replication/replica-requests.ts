@@ -285,8 +285,8 @@ export class ReplicaRequests implements PartitionHandle {
     };
     const { segmentSwapCount } = log;
     const isCommitted = waiting.isolation === 'read-committed';
-    // If the broker must search the log for aborted transactions, it reads every record of the response twice. The
-    // broker therefore returns fewer bytes in this response.
+    // If the broker must search the log for aborted transactions, it reads every record of the response twice. To limit
+    // this work, the broker returns fewer bytes in this response.
     const needsSearch = isCommitted && from < view.transactions.missingBelow;
     const bytesMax = needsSearch ? Math.min(searchReadBytes, waiting.bytesMax) : waiting.bytesMax;
     log.read({ from, bytesMax, below: upTo, check: 'whole', into: waiting.into }).then((read) => {

@@ -54,12 +54,12 @@ const requestsMin = 20;
 const adjustIntervalMs = 1000;
 
 /**
- * After a pause, the sender may send a burst. The maximum size of the burst is the rate limit multiplied by this
+ * After a pause, the sender may send a burst. A burst contains at most the bytes that the rate limit allows in this
  * duration.
  */
 const burstMs = 100;
 
-/** The rate limit can change while a message waits, so the sender checks it again after this time. */
+/** The rate limit can change while a message waits, so the sender checks the limit again after this time. */
 export const throttleCheckMsMax = 1_000;
 
 /**
@@ -137,8 +137,8 @@ const requestWeight = 0.01;
 /** How long the old catch-up rate can still affect the produce latency after the rate has decreased. */
 const settlingMs = 3_000;
 /**
- * When the measurements of the catch-up rate reach this total duration, their weight is halved. Newer measurements
- * therefore count more.
+ * When the throttle has measured the catch-up rate for this long, it halves the weight of all measurements so far.
+ * Newer measurements therefore count more.
  */
 const measuredMsMax = 60_000;
 
@@ -158,8 +158,8 @@ export interface CatchUpThrottleOptions {
  * Limits the rate at which a broker sends data to replicas that catch up. Without a limit, a replica that is gigabytes
  * behind would use the disk and the processor that producers need. While produce latency is normal, the rate increases
  * up to the configured maximum. While produce latency is higher than normal, the rate decreases. The rate never falls
- * below a fixed fraction of the maximum. The limit is also at least 1.5 times the rate at which the partitions of these
- * replicas grow. Otherwise, the replicas would never catch up.
+ * below a fixed fraction of the maximum. The limit is also at least 1.5 times as high as the write rate of the
+ * partitions that are being copied. Otherwise, the replicas would never catch up.
  */
 export class CatchUpThrottle {
   readonly #options: CatchUpThrottleOptions;
@@ -228,8 +228,8 @@ export class CatchUpThrottle {
     this.#adjustedAtMs += passedMs;
     this.#appendedPerSecond = (1000 * (now.appended - before.appended)) / passedMs;
     if (passedMs >= 5 * adjustIntervalMs) {
-      // After a pause, the rate restarts at its lowest value, because the previous rate may now delay the producers
-      // more than before the pause.
+      // After a pause, the rate restarts at its lowest value, because the previous rate may now be too high and delay
+      // the producers.
       this.#share = shareMin;
       this.#slowShare = 0;
       this.#hasDecreased = false;

@@ -142,8 +142,8 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   readonly #checks = new Map<string, Promise<CheckedTransaction | undefined>>();
   /**
    * Transactional ids that a coordinator has confirmed. The keys contain the producer and the participant. Without the
-   * participant in the key, a batch could skip its check because of a check for another partition. The batch could
-   * overtake an earlier batch that is still waiting.
+   * participant in the key, a confirmation for one partition would apply to all partitions. A batch could then skip its
+   * check, and overtake an earlier batch that still waits for its own check.
    */
   readonly #owners = new Map<string, string>();
   /** One semaphore for each destination, so that a broker that does not respond delays only its own partitions. */
@@ -188,8 +188,8 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   /**
    * Asks the transaction coordinator whether a transaction is open. If several batches of a producer need the answer at
    * the same time, they share one request. With separate requests, a later batch could reach the partition before an
-   * earlier batch. If the shared request began before the transaction, the coordinator may not have known the
-   * transaction yet. In that case, the method asks again.
+   * earlier batch. A shared request may have been sent before the transaction began. So if its answer is not `open`,
+   * the method asks again.
    */
   async check(request: Omit<CheckTransaction, 'type' | 'openSince'>): Promise<CheckedTransaction | undefined> {
     const { producerEpoch, transactionalId = '' } = request;
@@ -323,7 +323,7 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
       perform: (effect, actions) => {
         if (effect.type === 'answer') return actions.answer(effect.callId, effect.outcome);
         // The function returns no promise for this effect, so the effect does not count against the driver's limit of
-        // running effects. Otherwise, transactions that wait for partitions without a leader could reach this limit.
+        // running effects. Otherwise, transactions that wait for partitions without a leader could use up this limit.
         if (effect.type === 'send-outcome') {
           const { transactionalId } = effect;
           const applying = this.#sendOutcome({ ...actions, leaderEpoch: coordinator.leaderEpoch }, effect);
@@ -386,8 +386,8 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
 
   /**
    * Repeats the request until the participant has ended the transaction. The function must not end a later transaction
-   * of the producer (T4). This could happen if another coordinator has already ended this transaction, and the producer
-   * has begun the next one.
+   * of the producer (T4). This risk exists because another coordinator may have ended this transaction already, and the
+   * producer may have begun the next one.
    */
   async #sendOutcomeTo(
     coordinator: ActiveCoordinator,

@@ -97,8 +97,8 @@ export class HangingTransactions {
   async #resolveOffsets(pending: PendingOffsets): Promise<void> {
     const { check, groups, eventLog } = this.#options;
     const { groupId, producerId, producerEpoch, transaction } = pending;
-    // The outcome for an earlier epoch may not have arrived yet. Without `openSince`, the state would be `fenced` in
-    // that case.
+    // The offsets may belong to an earlier producer epoch, and their outcome may still arrive. Without `openSince`, the
+    // coordinator would answer only `fenced` for an earlier epoch.
     const checked = await check({ producerId, producerEpoch, participant: groupId, openSince: offset(0) });
     if ((checked?.state !== 'none' && checked?.state !== 'unknown') || this.#isOver) return;
     eventLog.emit('warn', 'discarding the offsets of a transaction that is no longer open', { ...pending });

@@ -199,8 +199,8 @@ export class BulkWriter {
     const { topic } = this.#options;
     return {
       exit: 'failed',
-      // An error with `recordBytesMax` comes from the client library. Its message names an option that the command does
-      // not have. The command therefore replaces this message. Other messages are printed unchanged.
+      // An error with `recordBytesMax` comes from the client library. The command replaces the message of this error,
+      // because it names an option that only the library has. Other messages are printed unchanged.
       message:
         recordBytesMax === undefined
           ? message

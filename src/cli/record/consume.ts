@@ -191,7 +191,7 @@ async function searchTopic(
       if (latest !== undefined && clock.monotonicMs() >= endMs) throw latest;
       latest = error;
       const { exit, reason, message, hint = '' } = error.failure;
-      // If no node has answered yet, the endpoints may be wrong, so the command does not wait.
+      // If no node has ever answered, the endpoints may be wrong. The command fails in that case instead of waiting.
       const mayBeWrong = reason === 'CANNOT_CONNECT' && reported.size === 0;
       const isOutage = exit === 'timeout' || (exit === 'unavailable' && !mayBeWrong);
       const isMissing = exit === 'not-found' && isFollowing;

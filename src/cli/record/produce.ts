@@ -49,7 +49,8 @@ function lineParser(options: RecordOptions, clock: Clock): LineParser {
       keySeparator === undefined
         ? { key, value: tombstone ? null : line }
         : splitLine(line, { lineNumber, separator: keySeparator });
-    // Using the spread operator on `fields` would be several times slower, and this function runs for each line.
+    // This function runs for each line, so it must be fast. The spread operator on `fields` would be several times
+    // slower.
     return {
       record: { key: fields.key, value: fields.value, timestampMs: clock.wallMs(), headers },
       partition: undefined,
@@ -120,8 +121,8 @@ export async function produceRecords(context: CommandContext, topic: string, opt
         context,
         client,
         topic,
-        // The topic config `max.message.bytes` can be lower than `recordBytesLimit`. Only the broker checks this
-        // config, because the user may not have permission to read the configs of the topic.
+        // The topic config `max.message.bytes` can be lower than `recordBytesLimit`. The command leaves that check to
+        // the broker, because the user may not have permission to read the configs of the topic.
         settings: { acks, compression, recordBytesMax: recordBytesLimit },
         inputFraction: () => terminal.inputFraction,
         isTyped: terminal.canAsk,
@@ -176,8 +177,8 @@ async function findOrCreateTopic(context: CommandContext, topic: string, hasReco
 }
 
 /**
- * Converts each line only when the producer asks for the next record. As a result, the records before an invalid line
- * are still written.
+ * Converts each line only when the producer asks for the next record. If a line is invalid, the producer has already
+ * accepted the earlier records, and still writes them.
  */
 function* lazyMap<From, To>(items: readonly From[], convert: (item: From, at: number) => To): Generator<To, void> {
   for (const [at, item] of items.entries()) yield convert(item, at);

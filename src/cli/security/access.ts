@@ -190,7 +190,7 @@ export async function changeAcls(
 ): Promise<void> {
   const acls = readAcls(user, operations, resource);
   const ofPermission = (permission: Acl['permission']): readonly Acl[] => acls.map((acl) => ({ ...acl, permission }));
-  // An operation is either allowed or denied, so the command removes the opposite ACL.
+  // When the command adds an allow ACL, it removes the deny ACL for the same operation, and vice versa.
   const [add, remove] =
     change === 'delete'
       ? [[], await findAcls(context, acls)]

@@ -113,7 +113,8 @@ export function addNode(
 export function replaceAuthority(terminal: Terminal, { folder }: FolderOption): void {
   const previous = readAuthority(folder);
   const authority = createAuthority(previous);
-  // If the command fails after it has written only `caFile`, `readAuthority` still finds the previous CA.
+  // The command writes `caFile` before the new key. If it fails between the two writes, the previous CA still works,
+  // because `caFile` also contains the previous certificate.
   writeFile(folder, caFile, `${authority.certificate}${readTrustedCas(folder)}`, 0o644);
   writeSecret(folder, caKeyFile, `${privateKeyPem(authority.privateKey)}${authority.bridge}`);
   const node = planNode(folder, '1', undefined);

@@ -155,8 +155,8 @@ async function waitUntilServing(node: RunningNode): Promise<true> {
 }
 
 /**
- * Waits for a moment before the command searches for other clusters on this machine. An immediate search would delay
- * the first requests of clients.
+ * Gives the nodes a moment to serve the first requests of clients. After that, the command searches for other clusters
+ * on this machine. An immediate search would delay those requests.
  */
 async function firstRequests(): Promise<true> {
   await delay(new NodeClock(), examplesAfterMs);

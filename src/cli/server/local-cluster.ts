@@ -1,6 +1,6 @@
 /**
  * Finds the cluster on this machine, for commands without `-b` and without a context. If both `odradek dev` and
- * `make quorum` are running, the command fails, because it could write records to the wrong cluster.
+ * `make quorum` are running, the command fails, because a guess could send records to the wrong cluster.
  */
 import type { Network } from '../../ports/stream.ts';
 import { callUnary } from '../../ports/unary.ts';

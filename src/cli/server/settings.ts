@@ -242,8 +242,8 @@ export function namesIn(folder: string): readonly string[] {
 }
 
 /**
- * Difference between the HTTP port and the API port of a node. The difference is large, so that several nodes on one
- * machine do not use the same port.
+ * Difference between the HTTP port and the API port of a node. The difference is large, so that the HTTP port does not
+ * collide with the ports of other nodes on the same machine.
  */
 const httpPortOffset = 200;
 

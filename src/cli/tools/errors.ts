@@ -22,7 +22,7 @@ const nextSteps: Readonly<Record<ErrorAction, string>> = {
 };
 
 interface ErrorRow {
-  /** An error has no number if only the client library reports it. */
+  /** Errors that occur only in the client library have no number. */
   readonly code?: number;
   readonly status?: StatusName;
   readonly action: ErrorAction;

@@ -63,7 +63,7 @@ async function checkInSyncMin(
 ): Promise<void> {
   const changed = configs[inSyncMinConfig];
   if (changed === null || (changed === undefined && replicationFactor === undefined)) return;
-  // The change has succeeded, so the command must not fail if it cannot read the topic.
+  // The command reads the topic only for a warning. It ignores a failed read, because the change has already succeeded.
   const topic = await callCluster(context, ({ topics }) => topics.get(name)).catch(() => undefined);
   const replicaCount = replicationFactor ?? topic?.partitions[0]?.replicas.length;
   if (replicaCount !== undefined)

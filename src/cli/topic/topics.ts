@@ -156,8 +156,8 @@ export async function describeTopic(context: CommandContext, name: string): Prom
 }
 
 /**
- * Returns the logs of a compacted topic on all brokers. For other topics, the function returns an empty list and calls
- * no broker, because an unavailable broker would delay the command.
+ * Returns the logs of a compacted topic on all brokers. For other topics, the function returns an empty list. It avoids
+ * the call in that case, because an unavailable broker would delay the command.
  */
 async function fetchCompactedLogs(
   context: CommandContext,

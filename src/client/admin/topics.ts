@@ -177,7 +177,10 @@ export function updateTopicCommand(name: string, options: UpdateTopicOptions): t
   };
 }
 
-/** Throws an error if the wire format cannot represent the number exactly. The cluster checks the upper limit. */
+/**
+ * Throws an error if the wire format cannot represent the number exactly. The function does not check the allowed
+ * maximum, because the cluster does that.
+ */
 function checkCount(name: string, value: number | undefined): number | undefined {
   if (value === undefined || (value | 0) === value) return value;
   throw new OdradekError({ code: 'invalid-request', message: `${name} is ${value}; use a whole number of at least 1` });

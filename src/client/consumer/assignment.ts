@@ -41,7 +41,7 @@ export interface Assignment {
   onCommitted(offsets: readonly PartitionOffset[]): void;
   /**
    * After a failed transaction, the consumer reads these partitions again from their committed offsets. The promise
-   * `settled` resolves when the transaction can no longer change these offsets.
+   * `settled` resolves when the transaction can no longer change the committed offsets.
    */
   restart(places: readonly TopicPartition[], settled: Promise<void>): void;
   stop(): void;

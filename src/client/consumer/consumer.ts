@@ -69,8 +69,7 @@ const batchRecordsDefault = 1_000;
 class UnfinishedRecords {
   readonly #fetcher: Fetcher;
   /**
-   * Partition of the first record that the loop is processing. `#offset` is the lowest unfinished offset in this
-   * partition.
+   * Partition of the first unfinished record of the loop. `#offset` is the lowest unfinished offset in this partition.
    */
   #partition: PartitionFetcher | undefined;
   #offset = 0;
@@ -263,8 +262,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Returns one offset for each partition. The program has finished all records before that offset. Another consumer
-   * can start at the returned offsets.
+   * Returns one offset for each partition. The program has finished all records of the partition before that offset.
+   * Another consumer can start at the returned offsets.
    */
   async positions(options: CallOptions = {}): Promise<readonly Position[]> {
     await this.#start(options);
@@ -395,7 +394,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
           return Promise.reject(problem);
         }
       },
-      // If an error has ended the loop, the program may not have processed the last record. The consumer therefore
+      // The loop may have ended with an error, before the program had processed the last record. The consumer therefore
       // marks this record as finished only when the program requests further records.
       return: () => {
         hasEnded = true;

@@ -134,10 +134,7 @@ export class PartitionFetchState {
   #leader: PartitionLeader | undefined;
   #subscription: Subscription | undefined;
   #pendingQuery: { readonly number: number; readonly leaderEpoch: LeaderEpoch | undefined } | undefined;
-  /**
-   * Number of the latest subscription or query. The core ignores events with a lower number, because these events
-   * belong to earlier subscriptions or queries.
-   */
+  /** Number of the latest subscription or query. An event with a lower number is outdated, and the core ignores it. */
   #lastNumber = 0;
   #epoch: LeaderEpoch | undefined;
   /** The latest leader epoch in which the core has checked the leader's log for lost records (R4). */
@@ -302,8 +299,8 @@ export class PartitionFetchState {
   }
 
   /**
-   * R2: the consumer always reports missing records. If the program gets an error, its next read continues after the
-   * missing records.
+   * R2: the consumer always reports missing records. If the consumer reports them with an error, the next read
+   * continues after the missing records.
    */
   #onMissing(missing: MissingRecords): void {
     if (this.#rules.skipsMissing) this.#effects.push({ type: 'missed', missing });
@@ -340,8 +337,8 @@ export class PartitionFetchState {
     const wasNear = this.#subscription?.nearEndpoint !== undefined;
     this.#subscription = undefined;
     if (wasNear) {
-      // A nearby replica may have a shorter log than the leader, so only the leader can decide that records are
-      // missing.
+      // The core ignores the error of a nearby replica, and reads from the leader instead. The replica may have a
+      // shorter log, so only the leader can decide that records are missing.
       this.#nearestEndpoint = undefined;
       this.#nearestNotBeforeMs = nowMs + nearestRetryMs;
       return;

@@ -374,7 +374,8 @@ export class PartitionFetcher {
 
   onMetadata(): void {
     const { view } = this.#fetcher.client.metadata;
-    // A consumer group revokes the partitions of a deleted topic, so a consumer in a group reports no error.
+    // A consumer in a group reports no error for a deleted topic, because the group revokes the partitions of that
+    // topic.
     const isDeleted = view.findTopicById(this.place.topicId) === undefined && !this.#isOfGroup;
     this.step(isDeleted ? { type: 'deleted' } : { type: 'leader', leader: view.findLeader(this.place) });
   }
@@ -614,8 +615,8 @@ export class PartitionFetcher {
         return { type: 'epoch-end', end: (await findEpochEnd(client, this.place, query.epoch, time)).end };
       case 'range': {
         const start = await findOffset(client, this.place, { type: 'earliest' }, time);
-        // The position of the consumer can be above the last stable offset. So this query requests the high watermark
-        // (`read-uncommitted`).
+        // The core treats a position above `end` as a loss of records. A valid position can be above the last stable
+        // offset, so this query requests the high watermark (`read-uncommitted`).
         const end = await findOffset(client, this.place, { type: 'latest' }, time, 'read-uncommitted');
         return { type: 'range', start: start.offset ?? offset(0), end: end.offset ?? offset(0) };
       }

@@ -1,7 +1,7 @@
 /**
  * The assignment of a consumer in a group. The consumer sends heartbeats even while the program works on records,
  * unless the event loop is blocked. Before the consumer releases a revoked partition, it waits until the program has
- * finished the records, and commits their offsets. A rebalance therefore skips no record.
+ * finished the records. Then the consumer commits their offsets. A rebalance therefore skips no record.
  */
 import { assert, InvariantError } from '../../base/assert.ts';
 import {
@@ -394,7 +394,8 @@ export class GroupAssignment implements Assignment {
     // The coordinator needs the instance id in each heartbeat. If two programs use the same instance id, the
     // coordinator rejects the heartbeats of the program that joined the group first.
     const member = epoch === 0 || this.#group.instanceId !== undefined ? this.#consumerSpec() : undefined;
-    // After an unanswered heartbeat, the session will soon expire. So the coordinator must not delay its next reply.
+    // After an unanswered heartbeat, the session will soon expire. So this heartbeat asks the coordinator to reply at
+    // once.
     const wasAnswered = this.#hasCoordinator;
     const waitMs = isSettled && wasAnswered ? this.#heartbeatMs : 0;
     this.#hasCoordinator = false;
@@ -462,8 +463,8 @@ export class GroupAssignment implements Assignment {
   async #revoke(places: readonly TopicPartition[]): Promise<void> {
     for (const place of places) this.#fetcher.find(place)?.pauseForRevocation();
     const endMs = this.#clock.monotonicMs() + finishMsMax;
-    // While this method waits, the group may assign some of these partitions to this member again. The method must not
-    // release a partition that was assigned again.
+    // While this method waits, the group may assign some of these partitions to this member again. The member must keep
+    // those partitions.
     const leaving = (): readonly TopicPartition[] =>
       this.#ended.signal.aborted ? [] : places.filter((place) => this.#membership.isLeaving(place));
     const isBusy = (): boolean => leaving().some((place) => this.#fetcher.find(place)?.unfinished.lowest !== undefined);

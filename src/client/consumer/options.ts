@@ -46,8 +46,8 @@ interface GroupOptions {
   /**
    * The consumer calls this function for partitions that it has lost unexpectedly. After `sessionMs` without
    * heartbeats, the group can reassign the partitions. After the reassignment, the group rejects this consumer's
-   * commits for these partitions. If the consumer lost the partitions because a transaction failed, it soon gets them
-   * back.
+   * commits for these partitions. A failed transaction also causes this call, but in that case the consumer soon gets
+   * the partitions back.
    */
   readonly onLost?: (partitions: readonly PartitionName[]) => void;
 }

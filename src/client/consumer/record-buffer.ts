@@ -184,8 +184,8 @@ export class RecordBuffer {
     if (message === undefined) return;
     this.#current = undefined;
     this.#at = 0;
-    // Compaction may have removed the last records of the message. The message therefore contains the offset at which
-    // the next message begins.
+    // Compaction may have removed the last records of the message, so the records do not show where the next message
+    // begins. `message.next` contains that offset.
     if (message.next > this.#next) this.#next = message.next;
     this.#onConsumed(bufferBytes(message));
   }

@@ -98,8 +98,8 @@ export interface RunOptions<Record = ConsumedRecord> {
 
 export interface RunContext {
   /**
-   * The signal fires when `run` is aborted or the consumer must close at once. The result of the function is no longer
-   * needed.
+   * The signal fires when `run` is aborted or the consumer must close at once. After that, the consumer no longer needs
+   * the result of the function.
    */
   readonly signal: AbortSignal;
   /** Number of the attempt to process this record, starting at 1. */

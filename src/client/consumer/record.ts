@@ -68,7 +68,7 @@ export class ConsumedRecord<Key = unknown, Value = unknown> {
   }
 
   /**
-   * Returns true if the consumer read the record under the assignment that `place` identifies. A partition gets a new
+   * Returns true if the partition had this `place` object when the consumer read the record. A partition gets a new
    * `place` object each time it is assigned.
    */
   isFrom(place: TopicPartition): boolean {

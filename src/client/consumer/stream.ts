@@ -1,8 +1,8 @@
 /**
  * The stream on which a broker sends records to a consumer. After a connection loss, the next subscription opens a new
- * stream. The stream releases the flow-control credit of a message as soon as the message arrives. So if the program
- * reads one partition slowly, the other partitions are not delayed. The subscriber must limit the number of buffered
- * bytes.
+ * stream. The stream releases the flow-control credit of a message as soon as the message arrives. So the unread
+ * records of one partition never block the stream for the other partitions. The subscriber must limit the number of
+ * buffered bytes.
  */
 import { oncePerTurn } from '../../base/once-per-turn.ts';
 import { statusOf, type Status } from '../../base/status.ts';

@@ -19,8 +19,8 @@ import { errorOfAttempt } from './sender.ts';
 import { ProduceStream } from './stream.ts';
 
 /**
- * Maximum time to wait until all earlier batches are acknowledged or have failed. The limit is necessary for unsent
- * batches, because the wait for flow-control credit has no timeout. Sent batches fail before this limit.
+ * Maximum time to wait until all earlier batches are acknowledged or have failed. Without this limit, an unsent batch
+ * could wait for flow-control credit forever. Sent batches have their own, shorter timeout.
  */
 const endSendsMsMax = 15_000;
 

@@ -1,6 +1,6 @@
 /**
  * One batch of a producer, and the callers that wait until its records are acknowledged. This code runs for every
- * record, so it avoids objects and promises where it can.
+ * record and must be fast, so it creates as few objects and promises as possible.
  */
 import { assert } from '../../base/assert.ts';
 import { decompressRecords } from '../../record/decompress.ts';
@@ -69,7 +69,8 @@ export class ProducerBatch implements ClosedBatch {
   }
 
   /**
-   * True if the batch was sent only once. After several attempts, the network may still use the bytes of the encoder.
+   * True if the batch was sent only once. If it was sent several times, the network may still be using the bytes of the
+   * encoder for an earlier attempt.
    */
   get mayReuseEncoder(): boolean {
     return this.#timesSent === 1;
@@ -100,7 +101,7 @@ export class ProducerBatch implements ClosedBatch {
 
   /**
    * Returns the encoded batch with the producer id, the epoch and the sequence number in `stamp`. If the stamp has
-   * changed since the last attempt, the method copies the batch. The network may still be using the old bytes.
+   * changed since the last attempt, the method copies the batch, because the network may still be using the old bytes.
    */
   bytesWith(stamp: SequenceStamp): Uint8Array {
     const before = this.#stamp;
@@ -257,7 +258,7 @@ export class SendManyProgress {
     return new OdradekError({
       code: cause?.code ?? 'time-over',
       message: `${written} of ${this.#added} records were acknowledged, and ${mayBeWritten} more may have been written: ${why}`,
-      // A repeated `sendMany` call would write the acknowledged records twice.
+      // Acknowledged records also count here, because a repeated `sendMany` call would write them twice.
       mayHaveHappened: written + mayBeWritten > 0,
       facts: { written, mayBeWritten, notWritten: this.#notWritten },
       cause,

@@ -159,9 +159,9 @@ export async function requestProducerId(
 }
 
 /**
- * Size limits of a new batch, as fractions of `batchBytes`. The number of other unsettled batches selects the limit.
- * With only one large batch, the program would be idle while the broker writes it. Then the broker would be idle while
- * the program creates the next records.
+ * Size limits of a new batch, as fractions of `batchBytes`. The index is the number of other unsettled batches. Smaller
+ * batches let the program and the broker work at the same time. With only one large batch, the program and the broker
+ * would wait for each other.
  */
 const fullShares = [1 / 4, 1 / 4, 1 / 2] as const;
 /** Maximum number of unused encoders that the producer keeps. Each encoder keeps the memory of its largest batch. */
@@ -343,7 +343,8 @@ export class ProducerContext {
         return this.#latestId;
       } catch (problem) {
         eventLog.emit('debug', 'the producer waits for a producer id', { problem });
-        // `call` retries only after temporary errors, so this loop needs its own delay after other errors.
+        // `caller.call` waits and retries only after temporary errors. After other errors it fails at once, so this
+        // loop needs its own delay.
         await time.sleep(jitteredRetryDelayMs(attempts, random));
       }
     }

@@ -288,7 +288,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
    * lost some of the producer's batches.
    */
   #onUnknownProducer({ unresolved, baseSequence }: Entry<Batch>): void {
-    // An earlier attempt may have written the batch. With another sequence number, the batch could be written twice.
+    // An earlier attempt may have written the batch. A retry with another sequence number could write it twice, so the
+    // batch fails.
     if (unresolved.size > 0) this.#failFirst('refused');
     // When the new epoch has started, the broker rejects delayed requests with the old epoch. If the partition has
     // evicted the producer id, it also rejects the new epoch, and the client requests a new id.
@@ -351,8 +352,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
     const next = this.#queue.findIndex(({ current }) => current === undefined);
     if (this.#leader === undefined || this.#producerId === undefined) return Infinity;
     if (next >= 0) {
-      // Two conditions keep the records in order. No later batch may be in flight, and all earlier batches must belong
-      // to the current producer epoch.
+      // To keep the records in order, the core sends a batch only under two conditions: no later batch is in flight,
+      // and all earlier batches belong to the current producer epoch.
       const mayGo =
         next < inFlightBatchesMax &&
         this.#queue.every(({ current, numbering }, at) =>
@@ -389,8 +390,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
   #sequenceFor(at: number, entry: Entry<Batch>): number {
     if (entry.numbering === this.#numbering && entry.unresolved.size > 0) return entry.baseSequence;
     const before = this.#queue[at - 1];
-    // The sequence numbers continue after the previous batch in the queue. If there is no such batch, or it is known to
-    // be written, they continue at `#nextSequence`.
+    // The sequence numbers continue after the previous batch in the queue. If there is no previous batch, or if it is
+    // certainly written, the numbers continue at `#nextSequence`.
     if (before !== undefined && before.position > this.#lastWrittenPosition) return nextSequenceAfter(before);
     if (this.#nextSequence === undefined) this.#startNewEpoch();
     return this.#nextSequence ?? 0;

@@ -50,8 +50,8 @@ export interface ProducerOptions {
   readonly lingerMs?: number;
   /**
    * Size at which a batch is full, before compression. The producer sends a full batch at once. The limit is lower
-   * while few other batches are unacknowledged. With zero or one such batch, it is a quarter of `batchBytes`. With two,
-   * it is half. Default: 512 KiB.
+   * while fewer than three other batches are unacknowledged. With zero or one other batch, the limit is a quarter of
+   * `batchBytes`. With two, it is half. Default: 512 KiB.
    */
   readonly batchBytes?: number;
   /** Maximum size of a record. Each topic has an additional limit: `max.message.bytes`. Default: 1 MiB. */

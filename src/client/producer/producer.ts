@@ -33,8 +33,8 @@ export class Producer implements ClientMember, AsyncDisposable {
   readonly #client: ClientContext;
   readonly #context: ProducerContext;
   /**
-   * The topics that the producer has looked up. Callers that waited for a lookup add their records before the topic
-   * enters this map. So later calls cannot overtake them.
+   * The topics that the producer has looked up. A topic enters this map only after the calls that waited for its lookup
+   * have added their records. So later calls cannot overtake the earlier calls.
    */
   readonly #topics = new Map<string, TopicSender>();
   readonly #lookups = new Map<string, Promise<TopicSender>>();
@@ -117,7 +117,8 @@ export class Producer implements ClientMember, AsyncDisposable {
     const known = this.#topics.get(topic);
     if (known !== undefined) return this.#sendAllTo(known, records, time);
     const lookup = this.#findTopic(topic);
-    // Each caller adds its own `then` to the lookup. So the callers for one topic continue in the order of their calls.
+    // A promise runs its `then` callbacks in the order in which they were added. So the callers that wait for this
+    // lookup continue in the order of their calls.
     const sending = lookup.then((sender) => this.#sendAllTo(sender, records, time));
     sending.catch(() => {});
     if ((await time.race(lookup)) === undefined) throw time.findExpiry() ?? closed();
@@ -156,7 +157,7 @@ export class Producer implements ClientMember, AsyncDisposable {
     const group = new SendManyProgress(time);
     const { memory } = this.#context;
     let sender: TopicSender | undefined;
-    /** If the previous record started a new batch, this is its partition. Otherwise, it is undefined. */
+    /** The partition in which the previous record opened a new batch; undefined if that record opened no batch. */
     let opened: number | undefined;
     const write = (record: RecordToSend): Promise<void> | undefined => {
       group.check();
@@ -258,7 +259,7 @@ export class Producer implements ClientMember, AsyncDisposable {
     const { memory } = this.#context;
     let turnEndBytes = memory.reservedBytesTotal + appendedPerTurnBytesMax;
     let latest: unknown;
-    /** If the previous record started a new batch, this is its partition. Otherwise, it is undefined. */
+    /** The partition in which the previous record opened a new batch; undefined if that record opened no batch. */
     let opened: number | undefined;
     for (const record of records) {
       // `sendMany` waits only if it has another record to add.

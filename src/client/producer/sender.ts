@@ -89,8 +89,8 @@ export class AppendQueue {
     this.#unsettled -= 1;
     this.#settledSinceAdmitted += 1;
     for (const admit of this.#waiting) {
-      // While the partition is at the limit `unsettledBatchesMax`, the queue admits one call for every two settled
-      // batches. This leaves room for the batches of `send` calls, which do not wait in this queue.
+      // While the partition is at the limit `unsettledBatchesMax`, only one waiting call may continue for every two
+      // batches that settle. This leaves room for the batches of `send` calls, which do not wait in this queue.
       if (this.#isFull && this.#settledSinceAdmitted < 2) break;
       this.#settledSinceAdmitted = 0;
       admit();
@@ -239,7 +239,7 @@ class PartitionSender {
     this.#isFull = false;
     const countedBytes = batch.encoder.sizeBytesAtLeast;
     batch.seal();
-    // Non-ASCII characters need several bytes, so their size is known only after the encoding.
+    // A non-ASCII character needs several bytes, so the exact size of a text is known only after it is encoded.
     const additionalBytes = batch.encoder.sizeBytes - countedBytes;
     batch.memoryBytes += additionalBytes;
     this.#context.memory.reserve(additionalBytes);

@@ -83,7 +83,8 @@ export function BrokersPage(): JSX.Element {
   // The list contains only metadata, so it changes only with the revision of the metadata.
   const revision = useConsole().health.value?.metadataRevision ?? '';
   const brokers = useLoaded(load, { key: 'brokers', everyMs: 60_000 });
-  // `reloadOn` would cancel the running request. With frequent changes, a response might never arrive.
+  // This code does not use `reloadOn`, which cancels the running request. If the metadata changed often, every request
+  // could be cancelled.
   useEffect(brokers.reload, [revision]);
   const disks = useLoaded(loadDisks, { key: 'disks', everyMs: 30_000 });
   return (

@@ -12,10 +12,7 @@ import { MessageActions, MessageTable, type ViewProps } from './message-table.ts
 
 const paintMs = 250;
 
-/**
- * The page does not need to reload after the user has produced a message, because the stream also contains this
- * message.
- */
+/** When the user produces a message, the stream delivers it. So the page does not need to reload. */
 const ignore = (): void => undefined;
 
 /** Follows the topic. A hidden tab closes its stream, and loads the missing messages when it becomes visible again. */
@@ -82,7 +79,7 @@ function useLiveMessages(topic: string, view: MessageView): LiveState {
         if (!signal.aborted) setState({ messages, error: error instanceof Error ? error : new Error(String(error)) });
       });
     };
-    // Many messages can arrive in a short time, so the page shows them together.
+    // Many messages can arrive in a short time, so the page collects them and updates the table only every `paintMs`.
     const timer = setInterval(() => {
       if (arrived.length === 0) return;
       messages = keepFirst([...arrived, ...messages]);

@@ -107,7 +107,7 @@ function StoredMessages({ topic, view }: ViewProps): JSX.Element {
   const source = { topic: topic.name, partitionCount: topic.partitions?.length ?? 0 };
   const load = (signal: AbortSignal): Promise<LoadedMessages> => loadMessages(source, view, signal);
   const { error, reload, ...loaded } = useLoaded(load, { key: topic.name, reloadOn: JSON.stringify(view) });
-  // After an error, the loaded messages can belong to an earlier view.
+  // After an error, the page hides the loaded messages, because they can belong to an earlier view.
   const value = error === undefined ? loaded.value : undefined;
   return (
     <>

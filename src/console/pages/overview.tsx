@@ -38,7 +38,7 @@ async function loadCluster(signal: AbortSignal): Promise<ClusterState> {
 export function OverviewPage(): JSX.Element {
   const { health } = useConsole();
   // The page loads the cluster again when the findings change. Other changes of the metadata can be frequent, so the
-  // page checks for a new metadata revision only every few seconds.
+  // page checks for a new metadata revision only every 20 s.
   const findings = health.value?.findings?.map(({ code, subjectCount }) => `${code} ${subjectCount}`).join() ?? '';
   const last = useRef<{ readonly version: string; readonly state: ClusterState }>(undefined);
   const load = async (signal: AbortSignal): Promise<ClusterState> => {

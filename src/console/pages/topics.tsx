@@ -32,7 +32,10 @@ export async function loadTopics(signal: AbortSignal): Promise<readonly TopicSum
 const partitionsWithSizeMax = 2000;
 
 const sizesMsMin = 60_000;
-/** The response lists every replica. So the more partitions there are, the less often the page loads the sizes. */
+/**
+ * The response lists every replica, so it is large in a cluster with many partitions. The interval between two requests
+ * for the sizes therefore grows with the number of partitions.
+ */
 const sizesMsPerPartition = 300;
 
 type TopicSizes = ReadonlyMap<string, number>;

@@ -46,8 +46,8 @@ export function findCodec(name: CompressingCodec): CodecRoutines | undefined {
 }
 
 /**
- * The text "Odradek", compressed with the command-line program `zstd`. This frame is used to test an implementation of
- * Zstandard before its first use.
+ * The text "Odradek", compressed with the command-line program `zstd`. Before the process uses an implementation of
+ * Zstandard, it tests the implementation with this frame.
  */
 const knownFrame = Buffer.from('28b52ffd04583900004f64726164656b7fdbe03e', 'hex');
 const knownText = 'Odradek';

@@ -33,9 +33,9 @@ export interface MatchSink {
 export interface MatchBounds {
   readonly start: number;
   readonly end: number;
-  /** A match must not begin within this number of bytes before the end of the block. */
+  /** A match must not begin in the last `freeTailBytes` bytes of the block. */
   readonly freeTailBytes: number;
-  /** A match must not end within this number of bytes before the end of the block. */
+  /** A match must not end in the last `literalTailBytes` bytes of the block. */
   readonly literalTailBytes: number;
 }
 

@@ -210,7 +210,7 @@ export function decompressSnappy(borrowedBytes: Uint8Array, bytesMax: number): R
 
 /**
  * Returns true if the bytes begin with the magic bytes of a frame. A valid block without a frame never begins with
- * these bytes. In a block, they would encode a copy whose source lies before the start of the block.
+ * these bytes. In a block, these bytes would mean a copy from a position before the start of the block.
  */
 function isFramed(bytes: Uint8Array): boolean {
   return bytes.length >= headBytes && magic.every((byte, at) => byte === bytes[at]);

@@ -27,9 +27,9 @@ interface ZstdOfNode {
 }
 
 /**
- * Zstandard allocates the window of a frame before it decompresses any data, so a malicious frame could request too
- * much memory. The codec therefore limits the window to the maximum output size, but always allows a window of 8 MiB
- * (2^23 bytes).
+ * Each frame declares the size of its window, and Zstandard allocates this window before it decompresses any data. A
+ * malicious frame could declare a huge window. The codec therefore limits the window to the maximum output size, but
+ * always allows a window of 8 MiB (2^23 bytes).
  */
 const windowLogMin = 23;
 

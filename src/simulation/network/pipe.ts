@@ -22,8 +22,8 @@ interface FrameInFlight {
 }
 
 /**
- * Maximum number of frames in flight. This limit is needed because flow control applies only to frames that carry
- * messages.
+ * Maximum number of frames in flight. Flow control limits only the frames that carry messages, so the other frames need
+ * this limit.
  */
 const framesInFlightMax = 2 ** 20;
 const splitChance = 1 / 8;

@@ -26,7 +26,7 @@ const firstPickedPort = 32_768;
 const voidStream: OpenedStream = { creditBytes: 0, send() {}, release() {}, end() {}, reset() {} };
 /**
  * A process gets this stream if it has ended earlier in the same turn. The stream drops all messages. Like every new
- * stream, it has credit, because the process may check the credit before it sends a message.
+ * stream, it has credit, because the remaining code of the turn may expect credit for its first message.
  */
 const deadStream: OpenedStream = { ...voidStream, creditBytes: 1 };
 

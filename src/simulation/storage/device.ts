@@ -30,7 +30,7 @@ export class SimulatedDevice<Fault extends string> {
   }
 
   chance(probability: number): boolean {
-    // No random number is drawn for a disabled fault, so that the random numbers of the other faults stay the same.
+    // A disabled fault draws no random number, so it does not change the random numbers of the other faults.
     return probability > 0 && this.random.chance(probability);
   }
 
@@ -39,7 +39,7 @@ export class SimulatedDevice<Fault extends string> {
   }
 
   /**
-   * New operations are no longer blocked by `stickFor`. Operations that are already blocked still complete at the time
+   * Ends the effect of `stickFor` for new operations. Operations that are already blocked still complete at the time
    * that `stickFor` has set.
    */
   unstick(): void {

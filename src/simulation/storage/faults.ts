@@ -76,7 +76,7 @@ export const diskFaults = [
 ] as const;
 export type DiskFault = (typeof diskFaults)[number];
 
-/** The kind `sync` is the write of a batch that must survive a power failure. */
+/** The kind `sync` stands for a batch that is written with the option `sync`. */
 export type StoreOperationKind = 'read' | 'write' | 'sync';
 
 export interface StoreSettings {

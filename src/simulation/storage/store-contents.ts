@@ -63,7 +63,7 @@ export class SimulatedStoreContents {
   }
 
   /**
-   * Adds a batch that reached the log although its write was reported as failed. The values of this batch become
+   * Adds a batch whose write has failed, but whose bytes have still reached the log. The values of this batch become
    * visible only after the next `open`.
    */
   appendFailed(ownedWrites: readonly KeyValueWrite[]): void {

@@ -50,7 +50,7 @@ const messageBatchBytesMax = 8 * 1024 * 1024 - 64 * 1024;
 /**
  * Returns the maximum size of a batch after filtering. A batch can grow although it loses records, because the producer
  * may compress better than the broker. `groupBytes` is the size of the original segments that become one segment. Each
- * batch gets a proportional share of the largest possible segment, so the compacted segment cannot overflow.
+ * batch may use only its proportional share of `segmentBytesLimit`, so the compacted segment cannot exceed this limit.
  */
 export function filteredBytesMax(batchBytes: number, groupBytes: number): number {
   const shareBytes = Math.floor(batchBytes * (segmentBytesLimit / groupBytes));
@@ -140,8 +140,8 @@ export interface MarkerRules {
 export class MarkerFilter {
   readonly #rules: MarkerRules;
   /**
-   * The producers that have a batch after their latest marker. For each of them, the next marker ends a transaction
-   * that still has batches, so compaction keeps the marker.
+   * The producers that have a batch after their latest marker. Compaction keeps the next marker of such a producer,
+   * because its transaction still has batches.
    */
   readonly #withBatches: Set<number>;
 
@@ -227,8 +227,7 @@ export class CompactedBatches {
       run !== undefined &&
       run.leaderEpoch === place.leaderEpoch &&
       place.nextOffset - run.baseOffset <= placeholderOffsetsMax;
-    // The code sets `#hasChanged` here and not in `end`, because a caller that only needs this flag does not call
-    // `end`.
+    // The code sets `#hasChanged` here and not in `end`, because some callers read this flag without calling `end`.
     if (goesOn || !wasPlaceholder) this.#hasChanged = true;
     if (!goesOn) {
       this.#endRun();

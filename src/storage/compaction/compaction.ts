@@ -40,8 +40,8 @@ export type ReadThrottle = (bytes: number) => Promise<boolean>;
 /** Compaction reads a log in pieces of this size, so that each read blocks other tasks only for a short time. */
 const pieceBytes = 128 * 1024;
 
-// Lets other tasks run whenever compaction has decompressed 1 MiB of data. A small part of a log can contain thousands
-// of compressed batches, which take milliseconds each.
+// Lets other tasks run whenever compaction has decompressed 1 MiB of data. Even a small part of a log can contain
+// thousands of compressed batches. Decompressing one batch can take milliseconds.
 
 const unpackedBytesMax = 1024 * 1024;
 
@@ -96,7 +96,9 @@ export type CompactionOutcome =
       readonly bytesAfter: number;
       /** The records that compaction could not read. Compaction keeps their batches unchanged. */
       readonly unreadable: readonly UnreadableRecords[];
-      /** Base offsets of the batches that compaction keeps unchanged, because they would grow too much. */
+      /**
+       * Base offsets of the batches that compaction keeps unchanged, because they would be too large after the rewrite.
+       */
       readonly oversized: readonly Offset[];
     }
   /** The log was truncated during the compaction pass, or the log is damaged. A later compaction pass can succeed. */
@@ -203,9 +205,9 @@ export class LogCompaction {
     const oversized = new Set<Offset>();
     const tombstones = new TombstonePlaces(segments.compactionPasses, upTo);
     const { tombstonesBelow } = plan;
-    // After a restart, the broker loads a producer snapshot, and then reads the log, starting at the offset of this
-    // snapshot. The snapshot can contain an open transaction, so compaction must keep the marker that ends this
-    // transaction.
+    // After a restart, the broker loads a producer snapshot and replays the log from the offset of the snapshot. A
+    // transaction can be open in the snapshot. Compaction must keep its marker, or the transaction would stay open
+    // after the replay.
     const replayedFrom = await oldestSnapshotOffset(folder, segments.localLogStartOffset);
     const below = offset(Math.min(tombstonesBelow, replayedFrom ?? tombstonesBelow));
     const filter: CompactionFilter = {
@@ -236,7 +238,8 @@ export class LogCompaction {
       total.bytesBefore += sizeOf(group);
       total.bytesAfter += summary.sizeBytes;
     }
-    // An oversized batch still contains older records, so the tombstones of this pass must stay.
+    // Compaction leaves an oversized batch unchanged, so the batch can still contain records that a tombstone deletes.
+    // In that case, the tombstones of this pass must stay.
     const finished = {
       upTo,
       atMs: request.nowMs,
@@ -357,9 +360,9 @@ export class LogCompaction {
 
   /**
    * Replaces a group of segments by a compacted segment. Returns false if one of the segments was deleted or damaged,
-   * or if the log was truncated. After a truncation, the compacted segment would be wrong. It lacks the older records
-   * of each key, and the truncation may have removed the last record. The caller must first block all writes and
-   * flushes of the log with a barrier.
+   * or if the log was truncated. After a truncation, the compacted segment would be wrong. Compaction has kept only the
+   * last record of each key, and the truncation may have removed exactly that record. The caller must first block all
+   * writes and flushes of the log with a barrier.
    */
   async #swap(group: readonly SegmentSummary[], summary: SegmentSummary, { startGeneration }: Pass): Promise<boolean> {
     const { segments, generation } = this.#options;
@@ -419,7 +422,7 @@ async function addKeysOf(
   if (!records.ok) return 'all';
   const cursor = records.value;
   for (let stored = 0; cursor.next(); stored += 1) {
-    // A checkpoint of an older release can contain a pass that ends within a batch.
+    // An older release could end a pass within a batch, so the first records of this batch can be before `keys.from`.
     if (cursor.hasKey && cursor.offset >= keys.from && !keys.put(cursor)) return 'some';
     if (stored % recordsAtOnceMax === recordsAtOnceMax - 1 && !(await throttle(0))) return 'stopped';
   }

@@ -73,7 +73,10 @@ export class OffsetMap {
     return place === 0 ? -1 : this.from + place - 1;
   }
 
-  /** The search always ends, because at least a quarter of the slots is empty. */
+  /**
+   * The search stops at the key or at an empty slot. At least a quarter of the slots is empty, so the search always
+   * ends.
+   */
   #find({ borrowedRecords, keyStart, keyBytes }: RecordCursor): number {
     const fingerprint = this.#fingerprint;
     fingerprint.take(borrowedRecords, keyStart, keyBytes);

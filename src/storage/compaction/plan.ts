@@ -36,8 +36,8 @@ export interface CompactableLog {
   /** The last stable offset: records at or above this offset are not committed, or belong to an open transaction. */
   readonly below: Offset;
   /**
-   * True if every replica has all committed records. Compaction deletes tombstones only if this field is true. A
-   * replica that never receives a tombstone would keep the records that the tombstone deletes.
+   * True if every replica has all committed records. Compaction deletes tombstones only if this field is true.
+   * Otherwise, a replica could miss a tombstone and keep the older records of its key.
    */
   readonly isHeldByAll: boolean;
 }
@@ -71,8 +71,9 @@ export function planCompaction(rule: CompactionPolicy, log: CompactableLog, nowM
     'S15: compaction must not change the active segment',
     { upTo },
   );
-  // A record must be compacted within `lagMsMax`. The log therefore seals the active segment when its first record is
-  // older than `lagMsMax / 2`. The log compacts a sealed segment when its last record reaches the same age.
+  // A record must be compacted within `lagMsMax`. This takes two steps, and each step gets half of the time. The log
+  // seals the active segment when its first record is older than `lagMsMax / 2`. It compacts a sealed segment when the
+  // last record is older than `lagMsMax / 2`.
   const isLate = dirty.some(({ maxTimestampMs }) => isOlder(maxTimestampMs, nowMs, rule.lagMsMax / 2));
   const hasShown = log.passes.some((mark) => mark.hasTombstones && mark.endOffset <= tombstonesBelow);
   const isDue = dirtyBytes > 0 && (dirtyRatio >= rule.dirtyRatioMin || isLate);

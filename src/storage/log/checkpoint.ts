@@ -306,8 +306,8 @@ function readMany<Item>(reader: ByteReader, itemBytes: number, read: () => Item)
 }
 
 /**
- * Returns false if the fields of the checkpoint contradict each other. The checksum has already been verified, so a
- * contradiction means that the release that wrote the file had a bug.
+ * Returns false if the fields of the checkpoint contradict each other. The checksum has already been verified, so the
+ * file is not damaged. A contradiction means that a bug wrote wrong values.
  */
 function isConsistent({ sequence, active, sealed, localLogStartOffset }: LogCheckpoint): boolean {
   assert(isPosition(sequence), 'a decoded position must be a valid number');

@@ -147,7 +147,7 @@ export interface FolderInventory {
 
 /**
  * Returns the checkpoint for a new log, or for a log without a readable checkpoint. Without a checkpoint, the loader
- * must scan all segments. In that case, only the header checksums tell the loader the durable length of each segment.
+ * must scan all segments. The loader then finds the durable length of each segment only in its `.stamps` file.
  */
 export function emptyCheckpoint(first: Offset): LogCheckpoint {
   return {
@@ -165,7 +165,10 @@ export function emptyCheckpoint(first: Offset): LogCheckpoint {
   };
 }
 
-/** Returns the base offsets of the segments, without the segments that an unfinished truncation will remove. */
+/**
+ * Returns the base offsets of the segments. If a truncation is unfinished, the result omits the segments that it will
+ * remove.
+ */
 export function logBaseOffsets({ isTruncating, active }: LogCheckpoint, bases: readonly Offset[]): readonly Offset[] {
   return isTruncating ? bases.filter((base) => base <= active.base) : bases;
 }

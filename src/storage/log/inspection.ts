@@ -86,8 +86,8 @@ export class LogInspector {
   }
 
   /**
-   * Verifies the segment within a barrier. An error within a barrier would stop the whole log. The method therefore
-   * throws errors only after the barrier has ended.
+   * Verifies the segment within a barrier. An error within a barrier would stop the whole log. To keep the log running,
+   * the method catches the error, and throws it after the barrier has ended.
    */
   async inspect({ base }: SegmentSummary): Promise<void> {
     const { writer, segments } = this.#options;

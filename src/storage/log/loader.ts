@@ -108,7 +108,7 @@ async function recoverTail(
   }
   await folder.use(build.base, 'log', async (file) => {
     // The code truncates the file even if it already has the new size. If an earlier sync failed, the disk may still
-    // have the old file size. A sync writes the size to the disk only if the size has changed again.
+    // have the old file size. Without a new truncation, the next sync would not write the size to the disk.
     await file.truncate(Math.min(options.fileBytes, durable.position));
     await file.sync();
   });
@@ -152,9 +152,9 @@ async function saveSideFiles(
 /**
  * Copies the batches beyond the durable point to a new segment file, and then renames this file to its final name. The
  * header checksums of the copy are durable before the rename, because a restart rejects batches without header
- * checksums. Before the rename, the `.stamps` file must not contain the durable length of the copy. The reason is a
- * possible crash just before the rename. The restart would compare this length with an old segment file of the same
- * name, and report damage.
+ * checksums. Before the rename, the `.stamps` file must not contain the durable length of the copy. After a crash just
+ * before the rename, the restart would compare this length with an old segment file of the same name, and report
+ * damage.
  */
 async function copyTail(folder: LogFolder, { build, tail, durable, end }: FoundTail): Promise<void> {
   assert(

@@ -285,9 +285,9 @@ export class PartitionLog {
   }
 
   /**
-   * Flushes the appended batches, and starts a new segment. Calls during a pending roll share that roll, so periodic
-   * calls do not accumulate barriers on a slow disk. Batches that were appended after the first call can therefore be
-   * in the new segment.
+   * Flushes the appended batches, and starts a new segment. If a roll is already pending, the call waits for that roll
+   * and does not start another one, so that periodic calls do not accumulate barriers on a slow disk. Batches that were
+   * appended after the first call can therefore be in the new segment.
    */
   roll(): Promise<void> {
     if (this.#pendingRoll !== undefined) return this.#pendingRoll.then(() => this.#writer.flush());
@@ -317,7 +317,10 @@ export class PartitionLog {
     await this.#writer.barrier(() => this.#advanceLocalLogStart(start, encodeProducers));
   }
 
-  /** Closes the log after all its records are durable. The next start therefore does not have to scan the log. */
+  /**
+   * Closes the log after all its records are durable. After such a clean close, the next start does not have to scan
+   * the log.
+   */
   async close(): Promise<void> {
     this.#isEnding = true;
     await this.compaction.end();

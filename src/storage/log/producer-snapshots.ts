@@ -30,8 +30,8 @@ const magic = 0x4f_44_50_53; // "ODPS"
 const headBytes = 20;
 
 /**
- * Saves a producer snapshot, and deletes old ones. The function never deletes the snapshot at the log start. The
- * earlier batches no longer exist, so the broker could not rebuild this snapshot.
+ * Saves a producer snapshot, and deletes old ones. The function never deletes the snapshot at the log start. The broker
+ * could not rebuild this snapshot, because the batches before the log start no longer exist.
  */
 export async function saveProducerSnapshot(
   folder: LogFolder,

@@ -105,9 +105,8 @@ function selectBatches(options: SelectOptions): SelectedBatches {
     const isWanted = nextOffset > from;
     if (isWanted) {
       const picked = at - (pickedFrom ?? at);
-      // The last offset of this batch is too high, so the reader does not return the batch. But damage could be the
-      // cause of the high offset. Only the batch checksum protects this field, so the reader verifies the batch
-      // checksum.
+      // The last offset of this batch is too high, so the reader does not return the batch. But the offset could also
+      // be high because the batch is damaged. Only the batch checksum can show this, so the reader verifies it.
       if (nextOffset > below)
         return run(baseOffset >= below || checksumMatches(ownedBytes, at) ? undefined : { type: 'bad-checksum' });
       if (picked > 0 && picked + sizeBytes > bytesMax) return run();
@@ -342,8 +341,8 @@ export class LogReader {
   }
 
   /**
-   * The first batch can be a placeholder that begins before `from`. The function moves the start of this placeholder to
-   * `from`, because the log of the receiver may already contain a batch that ends at `from`.
+   * The first batch can be a placeholder that begins before `from`. The log of the receiver may already contain a batch
+   * that ends at `from`. To avoid an overlap, the function moves the start of the placeholder to `from`.
    */
   #finishRead(segment: Offset, run: SelectedBatches, from: Offset): ReadBatches {
     const { ownedBytes, end } = run;

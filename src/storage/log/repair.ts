@@ -2,8 +2,8 @@
  * Repairs damaged ranges with batches from another replica.
  *
  * The log treats the range as damaged until the whole segment is verified. If the process stops during a repair, the
- * range is therefore still marked as damaged. While a repair is writing to the file, the log does not append, flush or
- * truncate.
+ * range is still marked as damaged after the restart. While a repair is writing to the file, the log does not append,
+ * flush or truncate.
  *
  * Replicas compact their logs independently, so the batches of another replica may have a different size than the
  * damaged range. If the sizes differ, `copySegments` replaces the whole compacted part of the log.
@@ -71,10 +71,10 @@ export interface RepairRequest {
   readonly isEndUnknown: boolean;
 }
 
-// An offset and a leader epoch identify a batch. The fetched batches must therefore have the same leader epochs and the
-// same total size as the damaged range. If the damage already existed when the log was opened, some leader epochs in
-// the range may be unknown. In that case, the repair also checks that both replicas have the same epoch directly before
-// or after the range.
+// An offset and a leader epoch identify a batch. The fetched batches must therefore have the same leader epochs as the
+// damaged range. They must also have the same total size. If the damage already existed when the log was opened, some
+// leader epochs in the range may be unknown. In that case, the repair also checks that both replicas have the same
+// epoch directly before or after the range.
 
 export type RepairProblem =
   | { readonly type: 'flawed'; readonly flaw: BatchFlaw }
@@ -319,9 +319,9 @@ class SegmentCopy {
 
   /**
    * Returns the first offset at which the epochs of the two logs differ. If two logs have the same epoch at an offset,
-   * they are equal up to that offset. The method skips damaged ranges, because this log may not know their epochs. The
-   * exception is a damaged range at the end of the log. If this damage was found after the log was opened, its epochs
-   * are known.
+   * they are equal up to that offset. The method skips damaged ranges, because this log may not know their epochs.
+   * There is one exception: the log knows the epochs of a damaged range at its end if it found the damage after it was
+   * opened.
    */
   #firstDifference(theirs: EpochHistory, last: Offset): Offset | undefined {
     const { epochs, damaged, active } = this.#options.segments;

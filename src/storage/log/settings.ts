@@ -9,8 +9,8 @@ import { segmentBytesLimit } from '../segment/header-checksums.ts';
 import type { DamagedRange, SegmentSummary } from '../segment/segment.ts';
 
 /**
- * Returns true if a write failed because the disk is full. Such a write has lost no data. A failed sync may have lost
- * data, so the function always returns false for a sync.
+ * Returns true if a write failed because the disk is full. Such a write has lost no data. For a failed sync, the
+ * function always returns false, because the sync may have lost data.
  */
 export function isOutOfSpace(cause: unknown): boolean {
   const error = findDiskError(cause);
@@ -118,8 +118,9 @@ export function assertSettings(settings: LogSettings): void {
 }
 
 /**
- * If a log has `manySegments` segments, it does not roll a segment below `smallSegmentBytes` because of its age.
- * Producers choose the timestamps, so without this rule, every small batch could start a new segment.
+ * If a log has at least `manySegments` segments, the age limit does not apply to a segment that is smaller than
+ * `smallSegmentBytes`. The age comes from timestamps that producers choose. Without this rule, a producer could start a
+ * new segment with every small batch.
  */
 const manySegments = 256;
 const smallSegmentBytes = 1024 * 1024;

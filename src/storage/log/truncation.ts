@@ -36,7 +36,7 @@ export async function finishTruncation(folder: LogFolder, begun: LogCheckpoint):
   });
   await folder.useOrCreate(active.base, 'log', async (file) => {
     // The code truncates the file even if it already has the new size. If an earlier sync failed, the disk may still
-    // have the old file size. A sync writes the size to the disk only if the size has changed again.
+    // have the old file size. Without a new truncation, the next sync would not write the size to the disk.
     await file.truncate(Math.min(active.position, await file.sizeBytes()));
     await file.sync();
   });

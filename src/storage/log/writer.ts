@@ -327,13 +327,13 @@ export interface LogWriterOptions {
 
 /** Maximum number of appends that wait for a write. Only a bug can cause more. */
 const appendsWaitingMax = 1 << 20;
-/** Above this batch size, the write and the flush are two separate steps. The next write can run during the flush. */
+/** Above this size, the write and the flush are two separate calls, so that the next write can run during the flush. */
 const durableWriteBytesMax = 128 * 1024;
 
 /**
  * Flush limits for the batches that a follower copies while it is far behind its leader. No produce request waits for
- * these batches, so their flush is not urgent. Each flush delays the flushes of all other logs on the disk, so one
- * flush covers many of these batches.
+ * these batches, so their flush is not urgent. Each flush delays the flushes of all other logs on the disk, so the log
+ * collects many of these batches for one flush.
  */
 const backgroundFlush = { bytes: 256 * 1024, ms: 1000 };
 

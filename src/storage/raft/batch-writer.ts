@@ -93,8 +93,8 @@ export class RaftBatchWriter {
       await settleAll([this.#store.batch(writes, { sync: true }), this.#redoLog.write({ state: next, redo: records })]);
     } else {
       // The batch is too large for the redo log. The slot of the redo log therefore contains only the state record,
-      // without the log entries. The slot serves as proof that the key-value store has synced the batch. It must
-      // therefore be written after this sync.
+      // without the log entries. A restart treats such a slot as proof that the key-value store has synced the batch.
+      // The slot must therefore be written after that sync.
       await this.#store.batch(writes, { sync: true });
       await this.#redoLog.write({ state: next, redo: undefined });
     }

@@ -81,8 +81,8 @@ export function decideRecovery(slot: SlotContent, stored: EncodedState): Result<
   if (ahead === 0 && stored.crc === written.crc) return ok({ type: 'agree', state: stored });
   if (ahead === 1 && stored.state.previousCrc === written.crc) return ok({ type: 'write-slot', state: stored });
   if (ahead === -1 && written.state.previousCrc === stored.crc) {
-    // A slot without records is written only after the key-value store has synced the batch. The key-value store must
-    // therefore have lost the batch later.
+    // A slot without records is written only after the key-value store has synced the batch. The batch is missing now,
+    // so the key-value store has lost it after the sync.
     if (slot.redo === undefined) return refusedAsDamaged('the key-value store lost its last batch', facts);
     return ok({ type: 'redo', state: written, redo: slot.redo });
   }
@@ -243,7 +243,7 @@ export async function openRaftFiles(options: RaftStoreOptions): Promise<Result<O
   if (isNew) {
     const made = await makeFiles(options);
     if (!made.ok) return made;
-    // The new store stays open. Closing it and opening it again would take most of the time of a first start.
+    // The new store stays open. Closing it and opening it again would make the first start much slower.
     store = made.value;
   }
   let opened: Result<OpenedFiles, RaftDamage> | undefined;
@@ -272,7 +272,7 @@ async function makeFiles({ disk, directory, stores }: RaftStoreOptions): Promise
   if (slots.some((slot) => slot.type === 'whole' && slot.content.state.state.sequence > 1))
     return refusedAsDamaged('the directory contains a raft store that the file "meta" does not list');
   await disk.makeFolder(raftSnapshotsFolder(directory));
-  // The code does not let the key-value store create its own folder, because the name of the folder must be synced.
+  // The key-value store could create its own folder. The code creates the folder here, because its name must be synced.
   await disk.makeFolder(storePath(folder));
   const store = await stores.open(storePath(folder));
   const first = firstState(directory.directoryId);
@@ -341,7 +341,8 @@ async function recover(
 /**
  * Writes the recovered state again, because it may not be on the disk. If the process was killed or a sync failed, a
  * restart can read bytes that exist only in the page cache. The function writes to the key-value store first, and then
- * to the slot. This order is required if the slot contains only the state and not the records.
+ * to the slot. The order matters for a slot without records: a restart treats such a slot as proof that the key-value
+ * store has synced the batch.
  */
 async function completeRecovery({
   store,

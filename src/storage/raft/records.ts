@@ -216,7 +216,7 @@ export const entryHeaderBytes = 25;
 /** Maximum size of a payload, so that a batch of one entry fits into a message between voters. */
 export const entryPayloadBytesMax = 8 * 1024 * 1024;
 
-/** All calls share this buffer, because creating a buffer for each entry would take most of the time of a write. */
+/** All calls share this buffer, because a new buffer for each entry would make writes much slower. */
 const chainHead = new ByteWriter(20);
 
 export function chainAfter(previousChain: number, entry: RaftEntryRecord): number {

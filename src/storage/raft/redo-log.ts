@@ -40,8 +40,8 @@ export const redoBytesMax = 1024 * 1024;
 const magic = 0x4f_44_52_53; // "ODRS"
 const headBytes = 12 + stateRecordBytes + 4;
 /**
- * Each slot file has at least this size. Most batches are smaller, so a write does not change the file size, and the
- * sync is faster.
+ * Each slot file has at least this size. Most batches are smaller, so writing them does not change the file size. This
+ * makes the sync faster.
  */
 const reservedBytes = 4096;
 const slotBytesMax = headBytes + redoBytesMax;

@@ -35,8 +35,8 @@ export interface RaftStoreContent {
   readonly termRuns: readonly TermRun[];
   readonly recentEntries: readonly RaftEntryRecord[];
   /**
-   * The value is `agree` if the key-value store and the redo log contained the same last batch. Otherwise, one of them
-   * lacked the last batch, and the Raft store has restored this batch.
+   * The value is `agree` if the key-value store and the redo log contained the same last batch. Otherwise, one of the
+   * two lacked the last batch, and the Raft store has restored this batch.
    */
   readonly recovery: RecoveryVerdict['type'];
 }

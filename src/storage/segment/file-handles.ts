@@ -45,8 +45,8 @@ export class FileHandles {
   }
 
   /**
-   * Opens the file if necessary, and calls `act` with it. `act` must not call `use` itself. That could cause a
-   * deadlock, in which every running operation waits for a second file.
+   * Opens the file if necessary, and calls `act` with it. `act` must not call `use` itself. The pool limits the number
+   * of running calls, so nested calls could cause a deadlock.
    */
   async use<Value>(
     path: string,
@@ -84,8 +84,8 @@ export class FileHandles {
   }
 
   /**
-   * Returns the file if it is open. The method also increments the user count of the file, because the pool can close
-   * an unused file at any time.
+   * Returns the file if it is open. The method also increments the user count of the file, so that the pool does not
+   * close the file while it is in use.
    */
   #takeOpen(path: string): Handle | undefined {
     const handle = this.#handles.get(path);

@@ -212,8 +212,8 @@ class SegmentScan {
         continue;
       }
       const { problem } = checked;
-      // The buffer may end in the middle of a batch header. A small offset begins with zeros, so a few zeros at the end
-      // of the buffer can be the start of a valid header.
+      // The buffer may end in the middle of a batch header. A header begins with the base offset, and the first bytes
+      // of a small offset are zeros. A few zeros at the end of the buffer can therefore be the start of a valid header.
       const isCut = problem.type === 'incomplete' || (problem.type === 'zeros' && bytes.length - at < batchHeaderBytes);
       const needed = problem.type === 'incomplete' ? problem.bytesNeeded : batchHeaderBytes;
       if (!isCut || !this.#window.hasMoreThan(this.#position, bytes.length - at)) return problem;

@@ -1,6 +1,6 @@
 /**
- * The file names of a segment, and the segment metadata that the log keeps in memory. As in Kafka, the files are named
- * after the log end offset at the time when the segment was created. They therefore sort by offset.
+ * The file names of a segment, and the segment metadata that the log keeps in memory. As in Kafka, the file name is the
+ * offset at which the log ended when the segment was created. Sorting the files by name therefore sorts them by offset.
  */
 import { assert } from '../../base/assert.ts';
 import { parseOffset, type Offset } from '../../base/positions.ts';

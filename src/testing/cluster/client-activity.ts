@@ -1,7 +1,7 @@
 /**
  * Decides how long an open test cluster keeps the process running. The test runner must end even if a failed test has
- * not closed its cluster. But the process must not end while the program uses the cluster. Waiting for simulated nodes
- * also counts as use.
+ * not closed its cluster. But the process must not end while the program uses the cluster. A program also uses the
+ * cluster while it waits for simulated nodes.
  */
 import { beforeProcessEnds, warningLog } from '../../adapters/client-network.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -13,7 +13,10 @@ import type { Channel, Network } from '../../ports/stream.ts';
  */
 const keepAliveMsDefault = 35_000;
 
-/** A client calls these methods in the background, even if the program does not use the client. */
+/**
+ * A client calls these methods in the background, even if the program does not use the client. These calls do not keep
+ * the process running.
+ */
 const backgroundMethods: readonly string[] = [
   'odradek.v1.MetadataService/WatchMetadata',
   'odradek.v1.GroupService/GroupHeartbeat',

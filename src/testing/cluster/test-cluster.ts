@@ -192,7 +192,7 @@ export class TestCluster implements AsyncDisposable {
   }
 
   async #start(): Promise<void> {
-    // Nodes with real ports need real time to start, so virtual time must not run faster than the real clock.
+    // Nodes with real ports need real time to start, so the code does not fast-forward the virtual time.
     if (this.#realPorts !== undefined) {
       await Promise.all(this.nodes.map((node) => node.start()));
       return;

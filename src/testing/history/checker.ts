@@ -133,7 +133,7 @@ function groupByLog(jumps: readonly PollJump[]): ReadonlyMap<ObservedLog, PollJu
 
 /**
  * Reports an anomaly if too many sends have an unknown outcome. A send does not count if its client crashed during the
- * send, because the log may have answered it.
+ * send, because in that case the missing response is not the fault of the log.
  */
 function findTooManyUnknown(history: ObservedHistory, unknownShareMax: number, report: AnomalyReport): void {
   const sends = history.operations.filter((each) => each.sends.length > 0 && !history.isCutOff(each));

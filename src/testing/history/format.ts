@@ -30,8 +30,8 @@ type Check = (value: unknown) => string | undefined;
 type Checks = Readonly<Record<string, Check>>;
 
 /**
- * The required fields of a line, and a check for each field. The code creates each shape only once, because a history
- * can have millions of lines.
+ * The required fields of a line, and a check for each field. All lines of the same kind share one shape. A new shape
+ * for each line would be slow, because a history can have millions of lines.
  */
 interface Shape {
   readonly required: readonly string[];
@@ -148,8 +148,8 @@ const line = (required: Checks, optional: Checks = {}): Shape => shape({ ...ever
 type Shapes = ReadonlyMap<string, Shape | { readonly withTopic: Shape; readonly without: Shape }>;
 
 /**
- * Returns the fields for an operation that has the same kind of value in all its lines. Lines of the types `fail` and
- * `info` can also contain an error.
+ * Returns the shapes for an operation whose `value` has the same format in all line types. Lines of the types `fail`
+ * and `info` can also contain an error.
  */
 function alike(value: Check): Shapes {
   const [plain, failed] = [line({ value }), line({ value }, ending)];

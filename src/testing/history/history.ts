@@ -117,8 +117,8 @@ export type AssignLine = HistoryMoment &
     readonly value: readonly AssignedPartition[];
   };
 /**
- * After this line, the consumer group chooses the partitions and offsets that the client reads. This lasts until the
- * client's next `assign` line.
+ * After this line, the consumer group chooses the partitions and offsets that the client reads. The subscription ends
+ * at the client's next `assign` line.
  */
 export type SubscribeLine = HistoryMoment &
   Ending & {

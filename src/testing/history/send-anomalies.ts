@@ -100,7 +100,9 @@ export function findSendAnomalies(
   }
 }
 
-/** Reports a value if the log had already stored another value at a higher offset before the send began. */
+/**
+ * Reports a value whose offset is too low: before its send began, the log already had another value at a higher offset.
+ */
 export function findLateSends(order: VersionOrder, report: AnomalyReport): void {
   const { log } = order;
   for (const value of log.values.values()) {

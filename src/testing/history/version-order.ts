@@ -1,6 +1,6 @@
 /**
- * The order of the values in one partition, as far as the history proves this order. This file also decides which
- * values can disappear because of compaction or retention.
+ * The order of the values in one partition, as far as the history shows it. This file also decides which values can
+ * disappear because of compaction or retention.
  *
  * Offsets can have gaps because of compaction and transaction markers, so a missing offset is not an anomaly. If two
  * values have the same offset, the checker reports only this anomaly, and ignores both values in all other checks.

@@ -261,7 +261,10 @@ const watchMsMin = 100;
 /** Maximum number of offsets in a reset request. A group cannot store more committed offsets than this. */
 const offsetsPerResetMax = 20_000;
 
-/** Reads the partitions to reset or delete. A useful request has at most one selector per committed offset. */
+/**
+ * Reads the partitions to reset or delete. A request never needs more selectors than a group has committed offsets, so
+ * the same limit applies.
+ */
 function selectorsFromWire(wires: readonly odradek.v1.TopicPartitions.$Properties[]): readonly PartitionSelector[] {
   if (wires.length > 0) checkLength('partitions', wires, offsetsPerResetMax);
   return partitionsFromWire('partitions', wires);

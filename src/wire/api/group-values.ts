@@ -101,8 +101,8 @@ export function offsetToWire(offset: OffsetToSet): odradek.v1.OffsetCommit.$Prop
 }
 
 /**
- * Rejects a list that contains a partition twice. The function cannot detect a duplicate if one element has the topic
- * id and the other has the topic name.
+ * Rejects a list that contains a partition twice. The function misses a duplicate if one element selects the topic by
+ * id and the other by name.
  */
 export function offsetsFromWire(
   field: string,

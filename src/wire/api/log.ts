@@ -57,7 +57,7 @@ const acksNumbers = { all: Acks.ACKS_ALL, leader: Acks.ACKS_LEADER, none: Acks.A
 
 /**
  * Encodes the part of the message that precedes the batch. The caller sends the batch after this part, so the batch
- * does not have to be copied. If the leader epoch is undefined, the client accepts every leader epoch.
+ * does not have to be copied. If the leader epoch is undefined, the broker does not check it.
  */
 export function produceFrameBefore(frame: ProduceFrame): Uint8Array {
   const writer = new ReverseWriter(frame.batchBytes);

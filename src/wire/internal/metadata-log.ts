@@ -68,7 +68,10 @@ export function* hidePasswords(records: Iterable<MetadataRecord>): Iterable<Meta
       : record;
 }
 
-/** Every record with password hashes contains the name of its mechanism. */
+/**
+ * Every record with password hashes contains a mechanism name with this prefix. An entry without this text has no
+ * password hashes.
+ */
 const mechanismPrefix = 'SCRAM-';
 
 export function withoutPasswords(entry: Entry): Entry {

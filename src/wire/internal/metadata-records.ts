@@ -55,8 +55,8 @@ type WireReplica = odradek.internal.v1.ReplicaPlace.$Properties;
 
 /**
  * From this level on, the log stores the level of the feature `metadata` as a `MetadataLevelSetRecord`. A node of an
- * earlier release does not know this record type, and stops. Otherwise the node would continue with metadata that it
- * cannot read.
+ * earlier release does not know this record type, and stops. This is intended: the node must not continue with metadata
+ * that it cannot read.
  */
 const metadataLevelSetMin = 3;
 

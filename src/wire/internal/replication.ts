@@ -245,7 +245,7 @@ function attachFromWire(conversation: ReplicationSession, attach: Properties<'Re
   };
 }
 
-/** The producer snapshot of a log stores the number of batches in one byte. */
+/** Maximum number of batches per producer, because a producer snapshot stores this number in one byte. */
 const storedBatchesMax = 255;
 
 function producerFromWire(producer: Properties<'ReplicaProducer'>): ProducerState {
@@ -398,8 +398,8 @@ function writeMessage(writer: ReverseWriter, { number, message }: PartitionMessa
   // `lengthBefore` must be 0 for a push.
   const lengthBefore = message.type === 'push' ? 0 : writer.length;
   writeBody(writer, message);
-  // `placedAt` has the highest field number, but is encoded before the batches of a push. The batches must be the last
-  // bytes of the message.
+  // `placedAt` has the highest field number, but is encoded before the batches of a push. The reason is that the
+  // batches must be the last bytes of the message.
   writer.number(messageField.placedAt, message.placedAt);
   writer.number(messageField.session, message.session);
   writer.number(messageField.brokerEpoch, message.brokerEpoch);
