@@ -308,6 +308,15 @@ export const transportMutants: readonly Mutant[] = [
     breaks: /more than 16 KiB of headers/,
   },
   {
+    id: 'T64',
+    bug: 'a binary header with many commas needs megabytes of memory',
+    file: 'src/adapters/grpc/stream-scheduler.ts',
+    find: "!name.endsWith('-bin') && ",
+    replace: '',
+    tests: ['test/adapters/grpc/stream-scheduler.test.ts'],
+    breaks: /neither binary headers nor invalid headers/,
+  },
+  {
     id: 'T61',
     bug: 'the data of waiting streams is not counted',
     file: 'src/adapters/grpc/stream-scheduler.ts',

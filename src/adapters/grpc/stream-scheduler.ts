@@ -6,7 +6,13 @@
  * The scheduler also limits the memory of the calls that wait. No other limit counts these calls, and the node has not
  * checked their credentials yet.
  */
-import { constants, type Http2Server, type Http2Session, type ServerHttp2Stream } from 'node:http2';
+import {
+  constants,
+  type Http2Server,
+  type Http2Session,
+  type IncomingHttpHeaders,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import { ClientShares } from '../../base/client-shares.ts';
 import { networkOf } from '../../base/endpoint.ts';
 import { FairQueue } from '../../base/semaphore.ts';
@@ -54,15 +60,28 @@ export function scheduleStreamsFairly(http2Server: Http2Server, waitingBytesMax:
     stream.on('error', ignoreError);
     const headerBytes = rawHeaders.reduce((bytes, text) => bytes + text.length, 0);
     if (headerBytes > headerBytesMax) {
-      stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+      // With header compression, such a call needs only a few bytes. A reset of each call could block the event loop.
+      stream.session?.destroy();
       return;
     }
+    removeUnusableHeaders(headers);
     turns.add({
       stream,
       begin: () => begins.forEach((begin) => void begin.call(http2Server, stream, headers, flags, rawHeaders)),
       bytes: streamOverheadBytes + headerBytes + (rawHeaders.length / 2) * pieceOverheadBytes,
     });
   });
+}
+
+/**
+ * Removes binary headers and headers that gRPC does not allow, because the node uses neither. grpc-js would create a
+ * buffer for each comma in a binary header, and would print each invalid header to the standard error.
+ */
+function removeUnusableHeaders(headers: IncomingHttpHeaders): void {
+  for (const name of Object.keys(headers)) {
+    const isText = /^[:0-9a-z_.-]+$/.test(name) && !name.endsWith('-bin') && /^[ -~]*$/.test(String(headers[name]));
+    if (!isText) Reflect.deleteProperty(headers, name);
+  }
 }
 
 /** A closure inside the handler of the event `stream` would keep the headers of a refused stream in memory. */

@@ -238,8 +238,7 @@ export class LogCompaction {
       total.bytesBefore += sizeOf(group);
       total.bytesAfter += summary.sizeBytes;
     }
-    // Compaction leaves an oversized batch unchanged, so the batch can still contain records that a tombstone deletes.
-    // In that case, the tombstones of this pass must stay.
+    // The tombstones of this pass must stay, because an unchanged oversized batch can contain records that they delete.
     const finished = {
       upTo,
       atMs: request.nowMs,

@@ -58,12 +58,12 @@ class FakeStream extends EventEmitter {
 function listeningServer(waitingBytesMax = Infinity) {
   const server = new EventEmitter();
   const begun: string[] = [];
-  server.on('stream', (stream: FakeStream, headers: string) => begun.push(`${stream.session.name} ${headers}`));
+  server.on('stream', (stream: FakeStream, { verb }: { verb: string }) => begun.push(`${stream.session.name} ${verb}`));
   scheduleStreamsFairly(server as unknown as Http2Server, waitingBytesMax);
   const open = (session: FakeStream['session'], count = 1): readonly FakeStream[] =>
     Array.from({ length: count }, () => {
       const stream = new FakeStream(session);
-      server.emit('stream', stream, 'asks');
+      server.emit('stream', stream, { verb: 'asks' });
       return stream;
     });
   return { begun, open };
@@ -134,4 +134,14 @@ test('the number of refused streams has a limit even if each connection has its 
   const sessions = Array.from({ length: count }, (_, at) => new FakeSession('greedy', `10.0.1.${at}`));
   for (const session of sessions) open(session, 1000);
   expect(sessions.at(-1)?.destroyed).toBe(true);
+});
+
+test('grpc-js receives neither binary headers nor invalid headers', () => {
+  const server = new EventEmitter();
+  const received: unknown[] = [];
+  server.on('stream', (_stream, headers) => received.push(headers));
+  scheduleStreamsFairly(server as unknown as Http2Server, Infinity);
+  const valid = { ':path': '/a.B/C', authorization: 'Basic YTpi', 'set-cookie': ['a', 'b'] };
+  server.emit('stream', new FakeStream(modest), { ...valid, 'x-bin': ',,,', '!0': 'a', secret: 'a\tb' });
+  expect(received).toEqual([valid]);
 });
