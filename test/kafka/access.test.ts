@@ -662,6 +662,24 @@ test('GetTopic and CreateTopics return configs only with the permission to descr
   expect(await get()).toContain('7777');
 });
 
+test('the changes of a request stop when its connection ends', async () => {
+  await allow('create topic');
+  const api = apiNamed('CreateTopics');
+  const topics = Array.from({ length: 200 }, (_, at) => ({
+    name: `late-${at}`,
+    numPartitions: 1,
+    replicationFactor: 1,
+  }));
+  const client = connectAs(alice);
+  const request = { ...requestFor(api, api.request), topics, validateOnly: false };
+  client.stream.send(encodeRequest(api, { version: 7, correlationId: 1, clientId: 'test' }, request));
+  await cluster.run(10);
+  client.stream.reset();
+  await cluster.run(5_000);
+  expect((await callAs(admin, 'TopicService/GetTopic', { name: 'late-0' })).status).toBe('ok');
+  expect((await callAs(admin, 'TopicService/GetTopic', { name: 'late-199' })).status).toBe('not-found');
+});
+
 test('a change of an internal topic also needs the permission for the cluster', async () => {
   await callAs(admin, 'GroupService/FindCoordinator', { groups: ['billing'] });
   const request = { name: '__groups', setConfigs: { 'retention.ms': '1000' }, validateOnly: true };

@@ -977,4 +977,22 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/adapters/http/json-api.test.ts'],
     breaks: /an error with a lone surrogate/,
   },
+  {
+    id: 'SEC156',
+    bug: 'a user can park a call until its revocation',
+    file: 'src/api/metadata/client.ts',
+    find: 'else if (isUserAhead) return',
+    replace: 'else if (false) return',
+    tests: ['test/node/access.test.ts'],
+    breaks: /wait for the next change/,
+  },
+  {
+    id: 'SEC157',
+    bug: 'a request with many changes continues after the revocation of its user',
+    file: 'src/api/metadata/client.ts',
+    find: 'isUser && context.cancelled.aborted',
+    replace: 'false',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /stop when its connection ends/,
+  },
 ];

@@ -176,6 +176,26 @@ test.each(['QuorumService/Snapshot', 'SecurityService/ListAcls'])(
   },
 );
 
+test('a user cannot make a call wait for the next change of the metadata', async () => {
+  const command = topicNamed('parked', { partitionCount: 1 });
+  const codecs = [getTopicRequestCodec, getTopicResponseCodec] as const;
+  await changeAcl('create topic', 'added');
+  const topic = { by: 'name', name: 'orders', topicId: undefined } as const;
+  const { revision } = await cluster.call(1, 'TopicService/GetTopic', codecs, { topic, consistency: 'linearizable' });
+  const createAt = async (wanted: number) => {
+    caller = alice;
+    const headers = { 'odradek-metadata-revision': String(wanted) };
+    const call = cluster.open(1, 'odradek.v1.TopicService/CreateTopic', 7081, headers);
+    call.stream.send([createTopicRequestCodec.encode({ command, requestId: undefined })]);
+    call.stream.end();
+    await cluster.run(500, () => call.status !== undefined);
+    return call.status?.name;
+  };
+  expect(await createAt(revision + 1)).toBe('unavailable');
+  expect(await createAt(revision)).toBe('ok');
+  await changeAcl('create topic', 'removed');
+});
+
 test('a client that can describe a group sees only the topics that it can describe', async () => {
   caller = admin;
   const commit = [commitRequestCodec, commitResponseCodec] as const;

@@ -107,10 +107,14 @@ export class MetadataClient {
     const quorum = this.find();
     if (!quorum.ok) return quorum;
     let wanted = logIndex(metadataRevision ?? 0);
-    if (consistency === 'linearizable') {
+    // A user must not wait for a future revision. The call would continue when an administrator makes the next change,
+    // and this change can be the revocation of the user.
+    const isUserAhead = identity?.type === 'client' && wanted > quorum.value.image.revision;
+    if (consistency === 'linearizable' || isUserAhead) {
       const current = await quorum.value.currentRevision(replyWaitMs(deadlineAtMs, this.#clock));
       if (!current.ok) return refused(refusalProblem(current.problem));
-      if (current.value > wanted) wanted = current.value;
+      if (current.value >= wanted) wanted = current.value;
+      else if (isUserAhead) return refused(revisionProblem({ type: 'behind', revision: current.value }, wanted));
     }
     const image = await quorum.value.waitUntilRevision(wanted, replyWaitMs(deadlineAtMs, this.#clock));
     return image.ok ? ok(visibleTo(identity, image.value)) : refused(revisionProblem(image.problem, wanted));
@@ -138,9 +142,11 @@ export class MetadataClient {
     const { command } = request;
     // The ACL check uses a linearizable read. With outdated metadata, the node could accept a command from a user that
     // has lost its permission.
-    const known =
-      context.identity?.type === 'client' ? await this.read(context, 'linearizable') : ok(quorum.value.image);
+    const isUser = context.identity?.type === 'client';
+    const known = isUser ? await this.read(context, 'linearizable') : ok(quorum.value.image);
     if (!known.ok) return known;
+    // A revocation closes the connection, but a Kafka request with many changes would continue.
+    if (isUser && context.cancelled.aborted) return refused(callEnded);
     const image = known.value;
     const allowed = checkCommand(context, image, command);
     if (!allowed.ok) return allowed;
@@ -197,6 +203,11 @@ export class MetadataClient {
     }
   }
 }
+
+const callEnded: ApiProblem = {
+  error: 'request-timed-out',
+  message: 'the call or its connection ended before the change began; send the request again',
+};
 
 function revisionProblem(problem: RevisionProblem, wanted: LogIndex): ApiProblem {
   if (problem.type === 'stopping')
