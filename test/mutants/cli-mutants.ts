@@ -29,7 +29,7 @@ export const cliMutants: readonly Mutant[] = [
     find: 'const [inOrder = this.#sent] = this.#unacknowledged;',
     replace: 'const inOrder = this.#sent;',
     tests: ['test/cli/record/commands.test.ts'],
-    breaks: /a bulk load that ends without|the first record was written/,
+    breaks: /does not claim that the first records were written/,
   },
   {
     id: 'CO04',

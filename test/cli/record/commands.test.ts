@@ -376,6 +376,18 @@ test('a bulk load that ends without progress prints how many records are written
   expect(out.slice(0, inOrder)).toEqual(lines.slice(0, inOrder));
 });
 
+test('if one partition rejects a record, the error does not claim that the first records were written', async () => {
+  const odradek = await startRecordCommands(13, '1');
+  await odradek.run((context) =>
+    createTopic(context, 'small', { partitions: '2', config: ['max.message.bytes=1024'] }),
+  );
+  // The two keys belong to different partitions.
+  const lines = [`a:${'x'.repeat(2_000)}`, 'd:1', 'd:2'];
+  const options = { ...toWrite, keySeparator: ':' };
+  const { failure } = await odradek.run((context) => produceRecords(context, 'small', options), { lines });
+  expect(failure).toMatchObject({ failure: { hint: expect.stringMatching(/\n2 records were written; /) as string } });
+});
+
 test('a group member shows that it waits for partitions', async () => {
   const odradek = await startRecordCommands(20, '1');
   await odradek.run(write, { lines: ['first', 'second'] });
