@@ -39,4 +39,13 @@ export const groupClientMutants: readonly Mutant[] = [
     scenario,
     breaks: /G1: |a partition that was lost and assigned/,
   },
+  {
+    id: 'GC04',
+    bug: 'a member takes partitions after its session has expired',
+    file: 'src/client/consumer/group.ts',
+    find: 'isExpired || unstable',
+    replace: 'unstable',
+    tests: ['test/client/consumer/rebalance.test.ts'],
+    breaks: /takes no partitions from an old response/,
+  },
 ];

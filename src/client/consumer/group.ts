@@ -421,7 +421,10 @@ export class GroupAssignment implements Assignment {
     // While the client was fetching the offsets, the group may have revoked some of these partitions. The consumer must
     // not read the revoked partitions.
     const owned = this.#ended.signal.aborted ? [] : places.filter((place) => this.#membership.isOwned(place));
-    const ready = owned.filter((place) => !unstable.has(partitionKey(place)));
+    // If the program was paused, the session may have expired, and another member may already own the partitions.
+    const isExpired = this.#membership.isLost(this.#clock.monotonicMs());
+    const mustWait = (place: TopicPartition): boolean => isExpired || unstable.has(partitionKey(place));
+    const ready = owned.filter((place) => !mustWait(place));
     const added = ready.map((place) => this.#startOf(place, committed));
     if (this.#isStopping) return;
     if (added.length > 0) {
@@ -430,7 +433,7 @@ export class GroupAssignment implements Assignment {
     }
     if (ready.length === owned.length) return;
     await delay(this.#clock, unstableRetryMs);
-    await this.#assign(owned.filter((place) => unstable.has(partitionKey(place))));
+    await this.#assign(owned.filter(mustWait));
   }
 
   /**

@@ -169,3 +169,37 @@ test('members keep their partitions while no coordinator is reachable for two fi
   }
   expect(watch.lost).toEqual([]);
 });
+
+test('G2: a member that was paused for longer than its session takes no partitions from an old response', async () => {
+  const simulation = new Simulation({ seed: 1 });
+  const { world } = simulation;
+  const pass = (ms: number) => simulation.run({ untilMs: world.nowMs + ms });
+  startThreeNodes(simulation);
+  const assignedAtMs = new Map<string, number>();
+  const start = (name: string) => {
+    const member = simulation.addProcess(name, async (ports) => {
+      const client = await connectClient(ports);
+      if (name === 'first') await client.admin().topics.create('orders', { partitions: 1 });
+      const onAssigned = (): void => void assignedAtMs.set(name, assignedAtMs.get(name) ?? world.nowMs);
+      await client.consumer({ group: name, topics: ['orders'], sessionMs, onAssigned }).run(() => undefined);
+    });
+    member.start();
+    return member;
+  };
+  await pass(5_000);
+  start('first');
+  await pass(5_000);
+  // Each member is paused at another moment of its start, so some members are waiting for their committed offsets.
+  const members = Array.from({ length: 60 }, (_, at) => start(`member${at}`));
+  for (const member of members) {
+    await pass(3);
+    member.pause();
+  }
+  await pass(2 * sessionMs);
+  const resumedMs = world.nowMs;
+  for (const member of members) member.resume();
+  await pass(sessionMs);
+  expect(world.problem).toBeUndefined();
+  expect([...assignedAtMs.values()]).not.toContain(resumedMs);
+  expect(assignedAtMs.size).toBe(members.length + 1);
+});
