@@ -129,13 +129,15 @@ export class MemberLiveness {
 
   /**
    * If the process of this broker was paused, the method extends all sessions by the length of the pause. The broker
-   * could not receive heartbeats while it was paused.
+   * could not receive heartbeats while it was paused. A heartbeat after the pause must not be moved into the future.
+   * This case is common, because a coordinator without groups gets no ticks, which looks like a long pause.
    */
   excludeProcessPause(nowMs: number, pauseMsMin: number): void {
     const pausedMs = nowMs - (this.#tickedMs ?? nowMs);
     this.#tickedMs = nowMs;
     if (pausedMs < pauseMsMin) return;
-    for (const timers of this.#timers.values()) timers.lastHeartbeatMs += pausedMs;
+    for (const timers of this.#timers.values())
+      if (timers.lastHeartbeatMs < nowMs) timers.lastHeartbeatMs = Math.min(nowMs, timers.lastHeartbeatMs + pausedMs);
   }
 
   check(member: MemberRef, state: MemberTimeouts, nowMs: number): MemberStatus {

@@ -93,6 +93,18 @@ test('a pause of the coordinator does not expire member sessions', () => {
   expect(numbersIn(harness.heartbeat('a', epoch, assigned).assigned)).toEqual([0, 1, 2, 3]);
 });
 
+test('the first member of a coordinator expires in time, even if the coordinator had no ticks for minutes', () => {
+  const harness = new CoordinatorHarness();
+  harness.step({ type: 'tick', offsetRetentionMs: undefined });
+  // A coordinator without groups gets no ticks.
+  harness.nowMs += 300_000;
+  const { epoch, assigned } = harness.heartbeat('a', 0, noPartitions, { spec: spec({ sessionMs: 10_000 }) });
+  harness.advance(11_000);
+  expect(harness.callAndExpectAnswer(heartbeat('a', epoch, { owned: assigned }))).toMatchObject({
+    problem: { type: 'unknown-member' },
+  });
+});
+
 test('a member that does not revoke a partition in time loses all its partitions', () => {
   const harness = new CoordinatorHarness();
   let a = harness.heartbeat('a', 0, noPartitions, { spec: spec({ revocationMs: 5_000 }) });

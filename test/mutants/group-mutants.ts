@@ -329,4 +329,13 @@ export const groupMutants: readonly Mutant[] = [
     tests: ['test/group/state-size.test.ts'],
     breaks: /rejects new groups, members and offsets/,
   },
+  {
+    id: 'GR29',
+    bug: 'the time without groups extends the session of the first member',
+    file: 'src/group/member-timeouts.ts',
+    find: 'Math.min(nowMs, timers.lastHeartbeatMs + pausedMs)',
+    replace: 'timers.lastHeartbeatMs + pausedMs',
+    tests: ['test/group/members.test.ts'],
+    breaks: /had no ticks for minutes/,
+  },
 ];
