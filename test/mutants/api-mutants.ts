@@ -71,8 +71,8 @@ const plans: readonly Plan[] = [
     id: 'A08',
     bug: 'a read does not wait for changes that were acknowledged before it',
     file: metadataClient,
-    find: 'if (current.value > wanted) wanted = current.value;',
-    replace: '',
+    find: 'wanted = current.value;',
+    replace: '{}',
     breaks: /a linearizable read waits for changes/,
   },
   {

@@ -995,4 +995,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/kafka/access.test.ts'],
     breaks: /stop when its connection ends/,
   },
+  {
+    id: 'SEC158',
+    bug: 'queued batches are written after the revocation of their user',
+    file: 'src/api/record/publish.ts',
+    find: 'batch.context.cancelled.aborted',
+    replace: 'false',
+    tests: ['test/api/record/publish-queues.test.ts'],
+    breaks: /not written if its call ends/,
+  },
 ];

@@ -7,6 +7,7 @@ import type { Identity } from '../../src/base/identity.ts';
 import { groupId, nodeId } from '../../src/base/ids.ts';
 import { logIndex, offset } from '../../src/base/positions.ts';
 import type { Acl } from '../../src/metadata/access.ts';
+import { getHealthRequestCodec, getHealthResponseCodec } from '../../src/wire/api/cluster.ts';
 import { getGroupRequestCodec, getGroupResponseCodec } from '../../src/wire/api/group-admin.ts';
 import {
   commitRequestCodec,
@@ -194,6 +195,21 @@ test('a user cannot make a call wait for the next change of the metadata', async
   expect(await createAt(revision + 1)).toBe('unavailable');
   expect(await createAt(revision)).toBe('ok');
   await changeAcl('create topic', 'removed');
+});
+
+test('a waiting GetHealth call fails if the awaited change deletes the ACL of its client', async () => {
+  await changeAcl('describe cluster', 'added');
+  const codecs = [getHealthRequestCodec, getHealthResponseCodec] as const;
+  const { revision } = await cluster.call(1, 'ClusterService/GetHealth', codecs, {});
+  caller = alice;
+  const waiting = cluster.open(1, 'odradek.v1.ClusterService/GetHealth');
+  waiting.stream.send([getHealthRequestCodec.encode({ revisionMin: logIndex(revision + 1), maxWaitMs: 5_000 })]);
+  waiting.stream.end();
+  await cluster.run(100);
+  expect(waiting.status).toBeUndefined();
+  await changeAcl('describe cluster', 'removed');
+  await cluster.run(3_000, () => waiting.status !== undefined);
+  expect(waiting.status?.name).toBe('permission-denied');
 });
 
 test('a client that can describe a group sees only the topics that it can describe', async () => {

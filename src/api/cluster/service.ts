@@ -23,7 +23,7 @@ import {
 } from '../../wire/api/cluster.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
 import { findUnmovablePartitions } from '../../metadata/move-scheduler.ts';
-import { visibleTo } from '../server/access.ts';
+import { checkAccess, clusterAccess, visibleTo } from '../server/access.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import { configMethods } from './configs.ts';
 import { electLeaders } from './elections.ts';
@@ -84,6 +84,9 @@ export function clusterService(options: ClusterServiceOptions): Service {
         if (!quorum.ok) return quorum;
         const found = metadata.find();
         if (!found.ok) return found;
+        // The change that has ended the wait may have deleted the permission of the client.
+        const allowed = checkAccess(context, found.value.image, clusterAccess('describe'));
+        if (!allowed.ok) return allowed;
         const image = withoutHiddenNames(context.identity, found.value.image);
         const silentNodes = await findSilentNodes(context, { quorum: quorum.value, image });
         const findings = healthFindings({ quorum: quorum.value, image, silentNodes, ofMachine: ofMachine() });

@@ -204,9 +204,9 @@ export class MetadataClient {
   }
 }
 
-const callEnded: ApiProblem = {
+export const callEnded: ApiProblem = {
   error: 'request-timed-out',
-  message: 'the call or its connection ended before the change began; send the request again',
+  message: 'the call or its connection ended before the node executed the request; send the request again',
 };
 
 function revisionProblem(problem: RevisionProblem, wanted: LogIndex): ApiProblem {

@@ -17,7 +17,7 @@ import type { PublishedRecord, PublishRequest } from '../../wire/api/records.ts'
 import { initProducerMethod, produceMethod, type LeaderClient } from '../log/leader-client.ts';
 import type { LogServiceContext } from '../log/requests.ts';
 import { findNamedTopic, type NamedTopic } from '../metadata/auto-create.ts';
-import type { MetadataClient } from '../metadata/client.ts';
+import { callEnded, type MetadataClient } from '../metadata/client.ts';
 import { findTopicProblem } from '../server/access.ts';
 import { replyDeadlineMs } from '../server/call-timeout.ts';
 import type { ApiProblem } from '../server/problems.ts';
@@ -101,6 +101,8 @@ export class PublishQueues {
   }
 
   async #send(queue: PublishQueue, batch: BatchToPublish): Promise<Result<Offset, ApiProblem>> {
+    // A batch can wait in the queue for a long time. Meanwhile, a revocation of its user can end the call.
+    if (batch.context.cancelled.aborted) return refused(callEnded);
     const published = await this.#sendOnce(queue, batch);
     // After an error from `producerErrors`, the log does not contain the batch. The node can send it again with a new
     // producer id.
