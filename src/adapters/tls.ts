@@ -2,7 +2,7 @@
  * TLS for listeners. This code performs the handshakes, identifies the clients, and applies changed certificates while
  * the listener is open. The listener accepts and limits the TCP connections itself.
  */
-import { constants, type X509Certificate } from 'node:crypto';
+import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
 import { describeIdentity, parseIdentityUri, revocationName, type Identity } from '../base/identity.ts';
@@ -231,7 +231,7 @@ export class TlsAcceptor {
     if (connection === undefined) return void socket.destroy();
     this.#handshakes.delete(peer);
     this.#begun.delete(connection);
-    const certificate = socket.getPeerX509Certificate();
+    const certificate = peerCertificateOf(socket);
     if (certificate !== undefined && !socket.authorized)
       return this.#refuse(socket, 'certificate', `the certificate is not valid: ${String(socket.authorizationError)}`);
     const identity: Identity | undefined =
@@ -306,6 +306,16 @@ const noFile = new Uint8Array(0);
  * a comma into two names.
  */
 const alternativeName = /([\w ]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
+
+/**
+ * Replaces `getPeerX509Certificate` of Node.js, which never frees the other certificates of the chain. With long chains,
+ * a rejected client could use up the memory of the node.
+ */
+export function peerCertificateOf(socket: TLSSocket): X509Certificate | undefined {
+  // The result has no fields if the peer has sent no certificate, and is null if the socket is closed.
+  const raw = (socket.getPeerCertificate() as { readonly raw?: Buffer } | null)?.raw;
+  return raw === undefined ? undefined : new X509Certificate(raw);
+}
 
 /**
  * Returns the node or user to which the certificate belongs, or undefined if the certificate does not contain exactly

@@ -1,8 +1,8 @@
 import type { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type AddressInfo, type Socket } from 'node:net';
-import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
-import { afterEach, expect, test } from 'vitest';
+import { connect as connectTls, createServer as createTlsServer, TLSSocket } from 'node:tls';
+import { afterEach, expect, test, vi } from 'vitest';
 import { grpcNetwork } from '../../../src/adapters/grpc/network.ts';
 import { listenerLimitsDefault, type ChannelTls } from '../../../src/adapters/grpc/options.ts';
 import { identityOfCertificate, type ListenerTls } from '../../../src/adapters/tls.ts';
@@ -162,6 +162,16 @@ test('a listener rejects certificates of another CA and expired certificates', a
     });
   expect(accepted).toEqual([]);
   expect(logged).toEqual(['the certificate is not valid: UNABLE_TO_VERIFY_LEAF_SIGNATURE']);
+});
+
+test('a listener does not call getPeerX509Certificate, which leaks the chain of a client', async () => {
+  const authority = makeTestAuthority();
+  const { listener, accepted } = await listenSecurely({ ...authority.node(1), clientCa: authority.cert }, false);
+  const leaking = vi.spyOn(TLSSocket.prototype, 'getPeerX509Certificate');
+  cleanups.push(() => leaking.mockRestore());
+  const outcome = await callWith(listener, { ca: authority.cert, identity: authority.admin('alice') }, accepted);
+  expect(outcome.identity).toEqual({ type: 'admin', name: 'alice' });
+  expect(leaking).not.toHaveBeenCalled();
 });
 
 test('the port for nodes accepts only connections of nodes', async () => {
