@@ -31,6 +31,8 @@ import { http2StreamOf } from './internals.ts';
 import type { ListenerLimits } from './options.ts';
 import { toGrpcStatus, wantsLateStatus } from './status.ts';
 
+/** A window of 1 MiB reaches this limit only if its frames have at most 32 bytes. A produce request is larger. */
+const bufferedChunksMax = 32_768;
 /** Size of the header of each gRPC message. */
 const prefixBytes = 5;
 
@@ -94,7 +96,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     this.#receivedBytes = new ReceivedBytes(parts.budget, this.#peer);
     const http2Stream = http2StreamOf(parts.call);
     this.#http2Stream = http2Stream.ok ? http2Stream.value : undefined;
-    this.#http2Stream?.on('data', (chunk: Uint8Array) => this.#arrived(chunk.length));
+    if (this.#http2Stream !== undefined) this.#countChunks(this.#http2Stream);
     this.#http2Stream?.once('close', () => {
       clearTimeout(this.#timer);
       parts.unread.remove(this);
@@ -244,6 +246,24 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     if (this.#closed) return;
     const creditIsBack = this.#outflow.written(bytes);
     if (creditIsBack && !this.#isOver) this.#guarded((handlers) => handlers.onCredit());
+  }
+
+  /**
+   * While the handler does not read, Node.js buffers one window of data, and stores each DATA frame as an object. The
+   * method wraps `push`, because no event reports these chunks.
+   */
+  #countChunks(stream: ServerHttp2Stream): void {
+    let bufferedChunks = 0;
+    const push = stream.push.bind(stream);
+    stream.push = (chunk: Uint8Array | null) => {
+      bufferedChunks += 1;
+      if (bufferedChunks === bufferedChunksMax) this.#reset('the caller has sent too many tiny frames');
+      return bufferedChunks < bufferedChunksMax || chunk === null ? push(chunk) : false;
+    };
+    stream.on('data', (chunk: Uint8Array) => {
+      if (!this.#isOver) bufferedChunks -= 1;
+      this.#arrived(chunk.length);
+    });
   }
 
   #arrived(bytes: number): void {

@@ -115,10 +115,18 @@ export class SendWindow {
   }
 }
 
+/**
+ * Each chunk of an incomplete message counts as at least this many bytes. A chunk of one byte needs about a hundred
+ * bytes of memory, so a client could otherwise exceed the limits many times over.
+ */
+export const chunkBytesMin = 1024;
+
 export class ReceivedBytes {
   readonly #budget: PeerMemoryBudget;
   readonly #peer: string;
   #bytes = 0;
+  /** Additional bytes that are reserved for small chunks. */
+  #paddingBytes = 0;
   #waitingSinceMs = 0;
 
   constructor(budget: PeerMemoryBudget, peer: string) {
@@ -130,7 +138,9 @@ export class ReceivedBytes {
   onReceived(bytes: number, nowMs: number): boolean {
     if (this.#bytes === 0) this.#waitingSinceMs = nowMs;
     this.#bytes += bytes;
-    return this.#budget.reserve(this.#peer, bytes);
+    const paddingBytes = Math.max(0, chunkBytesMin - bytes);
+    this.#paddingBytes += paddingBytes;
+    return this.#budget.reserve(this.#peer, bytes + paddingBytes);
   }
 
   /** `frameBytes` includes the prefix of the message. */
@@ -157,7 +167,8 @@ export class ReceivedBytes {
 
   #release(bytes: number): void {
     this.#bytes -= bytes;
-    this.#budget.release(this.#peer, bytes);
+    this.#budget.release(this.#peer, bytes + this.#paddingBytes);
+    this.#paddingBytes = 0;
   }
 }
 

@@ -28,6 +28,7 @@ import {
 import { statusOfError } from '../../wire/error-details.ts';
 import { NodeClock } from '../clock.ts';
 import {
+  chunkBytesMin,
   clientTooSlow,
   firstCreditBytes,
   ReceiveWindow,
@@ -302,6 +303,7 @@ class JsonStream implements AcceptedStream, Closable {
   readonly #inflow: ReceiveWindow;
   readonly #body: Buffer[] = [];
   #bodyBytes = 0;
+  #reservedBytes = 0;
   /** Messages that the handler has not received yet. */
   #messages: Uint8Array[] = [];
   #handlers: StreamHandlers | undefined;
@@ -405,7 +407,9 @@ class JsonStream implements AcceptedStream, Closable {
   #onData(chunk: Buffer): void {
     if (this.#isOver) return;
     this.#bodyBytes += chunk.length;
-    if (!this.#api.arriving.reserve(this.#address, chunk.length)) return this.close(tooManyBytes);
+    const bytes = Math.max(chunk.length, chunkBytesMin);
+    this.#reservedBytes += bytes;
+    if (!this.#api.arriving.reserve(this.#address, bytes)) return this.close(tooManyBytes);
     if (this.#bodyBytes > bodyBytesMax) return this.close(tooLarge(this.#call.method));
     this.#body.push(chunk);
   }
@@ -485,8 +489,8 @@ class JsonStream implements AcceptedStream, Closable {
     clearTimeout(this.#deadlineTimer);
     this.#inflow.stop();
     this.#api.unread.remove(this);
-    this.#api.arriving.release(this.#address, this.#bodyBytes);
-    this.#bodyBytes = 0;
+    this.#api.arriving.release(this.#address, this.#reservedBytes);
+    this.#reservedBytes = 0;
     this.#body.length = 0;
     this.#notifyClosed(this.#ownEnd ?? statusOf('cancelled', 'the client closed the connection'));
   }

@@ -48,6 +48,8 @@ export interface HttpListenOptions {
 
 const handshakeMsMax = 10_000;
 const connectionIdleMsMax = 60_000;
+/** A client must read a page or a file within this time. */
+const pageMsMax = 60_000;
 const sweepMs = 1_000;
 /**
  * The node can respond before it has received the complete request. In that case, the client must send the rest within
@@ -58,9 +60,13 @@ const closeGraceMs = 2_000;
 export class HttpListener {
   #endpoint = '';
   readonly #options: HttpListenOptions;
-  readonly #server = createServer({ keepAliveTimeout: connectionIdleMsMax }, (request, response) =>
-    this.#serveInTurn(request, response),
-  );
+  /**
+   * By default, Node.js itself answers a request without the header `host` or with the header `expect`. These responses
+   * would not count for the limit of `#serveInTurn`.
+   */
+  readonly #server = createServer({ keepAliveTimeout: connectionIdleMsMax, requireHostHeader: false })
+    .on('request', (request, response) => this.#serveInTurn(request, response))
+    .on('checkExpectation', (request) => request.socket.destroy());
   readonly #connections: ClientConnections;
   /** Accepts the TLS connections. The acceptor is undefined on loopback addresses and on nodes without certificates. */
   readonly #tls: TlsAcceptor | undefined;
@@ -172,8 +178,10 @@ export class HttpListener {
     const [path = ''] = (request.url ?? '').split('?');
     const { api, pages } = this.#options;
     if (api !== undefined && path.startsWith('/odradek.'))
-      this.#callApi(api, { request, response, peer, method: path.slice(1), identity: this.#identityOf(peer) });
-    else if (request.method !== 'GET' && request.method !== 'HEAD') sendPage(request, response, this.#notFound(path));
+      return this.#callApi(api, { request, response, peer, method: path.slice(1), identity: this.#identityOf(peer) });
+    const timer = setTimeout(() => socket.destroy(), pageMsMax).unref();
+    response.once('close', () => clearTimeout(timer));
+    if (request.method !== 'GET' && request.method !== 'HEAD') sendPage(request, response, this.#notFound(path));
     else if (Object.hasOwn(pages, path)) sendPage(request, response, this.#makePage(path, peer));
     else this.#sendFile(path, request, response);
   }

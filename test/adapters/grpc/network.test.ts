@@ -346,6 +346,21 @@ test('streams with large messages over the memory budget are rejected, and other
   expect((await talk(channel)).closedAs).toEqual(statusOk);
 });
 
+test('a stream is reset if its caller fills the window with tiny frames while the handler does not read', async () => {
+  const limits = { ...conformanceNetworkOptions.limits, windowBytes: 64 * 1024 };
+  const { listener } = await world(() => ({ ...quiet, onMessage() {} }), { limits });
+  const session = connectHttp2(`http://${listener.endpoint}`).on('error', () => {});
+  cleanups.push(() => session.destroy());
+  const headers = { ':method': 'POST', ':path': '/test.Stream/Talk', 'content-type': 'application/grpc' };
+  const request = session.request(headers).on('error', () => {});
+  const message = Buffer.alloc(5 + limits.windowBytes);
+  message.writeUInt32BE(limits.windowBytes, 1);
+  const write = (bytes: Uint8Array) => new Promise((resolve) => request.write(bytes, resolve));
+  await write(message);
+  for (let sent = 0; sent < 40_000 && !request.closed; sent += 1) await write(new Uint8Array(1));
+  await expect.poll(() => request.rstCode).toBe(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+});
+
 test('the memory budget of a listener covers all its connections', async () => {
   const listenerLimits = { ...conformanceNetworkOptions.listenerLimits, listenerBytesMax: 1_000_000 };
   const { listener } = await world(greet, { listenerLimits });

@@ -30,14 +30,16 @@ test('connections with large messages leave memory to those with small ones', ()
 });
 
 test('received bytes count until their message is delivered', () => {
-  const budget = new PeerMemoryBudget({ connectionBytesMax: 100, listenerBytesMax: 100 });
+  const budget = new PeerMemoryBudget({ connectionBytesMax: 10_000, listenerBytesMax: 10_000 });
   const arrivals = new ReceivedBytes(budget, 'a');
-  arrivals.onReceived(40, 0);
-  arrivals.onDelivered(25, 0);
-  expect(budget.bytes).toBe(15);
-  arrivals.onDelivered(15, 0);
+  arrivals.onReceived(4000, 0);
+  arrivals.onDelivered(2500, 0);
+  expect(budget.bytes).toBe(1500);
+  arrivals.onDelivered(1500, 0);
   expect(budget.bytes).toBe(0);
+  // A tiny chunk counts as 1 KiB.
   arrivals.onReceived(7, 0);
+  expect(budget.bytes).toBe(1024);
   arrivals.close();
   expect(budget.bytes).toBe(0);
 });

@@ -357,6 +357,26 @@ test('the node closes a connection with many pipelined requests', async () => {
   expect(acceptedReads).toBeLessThanOrEqual(1);
 });
 
+test.each([
+  ['without the header host', ''],
+  ['with the header expect', 'host: localhost\r\nexpect: x\r\n'],
+])('the node closes a connection with many pipelined requests %s', async (_, headers) => {
+  const socket = connect(hostAndPort(listener.endpoint)).on('error', () => {});
+  const responses: Buffer[] = [];
+  socket.on('data', (chunk: Buffer) => responses.push(chunk));
+  socket.write(`GET / HTTP/1.1\r\n${headers}\r\n`.repeat(20));
+  await vi.waitUntil(() => socket.destroyed || responses.length > 0, 60_000);
+  expect(Buffer.concat(responses).toString()).not.toMatch(/HTTP\/1.1 (?:400|417)/);
+});
+
+test('a request in chunks of one byte reaches the memory limit early', async () => {
+  const headers = 'host: localhost\r\ncontent-type: application/connect+json\r\ntransfer-encoding: chunked';
+  const socket = connect(hostAndPort(listener.endpoint)).on('error', () => {});
+  socket.resume().write(`POST /odradek.v1.${read} HTTP/1.1\r\n${headers}\r\n\r\n${'1\r\nx\r\n'.repeat(20_000)}`);
+  await expect.poll(() => closed, { timeout: 10_000 }).toMatchObject([{ name: 'resource-exhausted' }]);
+  socket.destroy();
+});
+
 test('the node does not search for a similar method name for an anonymous client', async () => {
   const authority = makeTestAuthority();
   listener.close();
