@@ -54,3 +54,20 @@ test.skipIf(executable === undefined)(
     await tab.capture('killed-own-node');
   },
 );
+
+test.skipIf(executable === undefined)('the overview shows a lost quorum within seconds', async () => {
+  const fixture = new ProcessFixture();
+  onTestFinished(() => fixture.stopAll());
+  const browser = await startBrowser(executable ?? '');
+  onTestFinished(() => browser.close());
+  const cluster = await Cluster.start(fixture, 3);
+  await cluster.waitForBrokers();
+  await cluster.fill(3, 0);
+  const tab = await ConsoleTab.open(browser, cluster.address);
+  await tab.goTo('');
+  await tab.rowsOf('Brokers').nth(2).waitFor();
+
+  await Promise.all(cluster.nodes.slice(1).map((node) => node.end('SIGKILL')));
+  await tab.page.getByText(/cannot be written or read, because .* not respond/).waitFor({ timeout: 8_000 });
+  await tab.see('0 (can be outdated)');
+});

@@ -3,6 +3,7 @@
  */
 import { expect, test } from 'vitest';
 import { voterId } from '../../src/base/ids.ts';
+import { logIndex } from '../../src/base/positions.ts';
 import { getHealthRequestCodec, getHealthResponseCodec } from '../../src/wire/api/cluster.ts';
 import { getQuorumRequestCodec, quorumResponseCodec, type GetQuorumResponse } from '../../src/wire/api/quorum.ts';
 import { ClusterHarness } from './cluster-harness.ts';
@@ -100,4 +101,22 @@ test('every node names the same stopped nodes, also when the quorum has lost its
     ['BROKER_FENCED', ...silent.map((id) => `broker ${id}`)],
   ];
   for (const id of [survivor, 4]) expect(await healthOf(id)).toEqual({ findings: twoStopped, silentNodeIds: silent });
+});
+
+test.each(['leader', 'follower'])('a waiting health request on a %s ends when the quorum is lost', async (role) => {
+  const cluster = new ClusterHarness(3, 4, ['quorum', 'broker']);
+  const { leaderId = 1 } = await untilLed(cluster, [1, 2, 3]);
+  await cluster.run(10_000);
+  const id = role === 'leader' ? leaderId : (leaderId % 3) + 1;
+  const request = getHealthRequestCodec.encode({ revisionMin: logIndex(1_000_000), maxWaitMs: 15_000 });
+  let codes: readonly string[] | undefined;
+  cluster.begin({ id, method: 'odradek.v1.ClusterService/GetHealth', request, deadlineMs: 20_000 }, (answer) => {
+    const reply = answer.ok ? getHealthResponseCodec.decode(answer.value) : answer;
+    codes = reply.ok ? reply.value.findings.map(({ code }) => code) : [];
+  });
+  await cluster.run(2_500);
+  expect(codes).toBeUndefined();
+  for (const other of [1, 2, 3]) if (other !== id) cluster.nodes[other - 1]?.crash();
+  await cluster.run(4_000);
+  expect(codes).toContain('NO_LEADER');
 });

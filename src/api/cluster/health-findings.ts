@@ -77,12 +77,16 @@ export function healthFindings(inputs: HealthInputs): readonly HealthFinding[] {
   const findings = [
     ...quorumFindings(inputs),
     ...brokerFindings(inputs),
+    ...silentLeaderFindings(inputs),
     ...partitionFindings(image),
     ...drainFindings(image),
     ...ofMachine,
   ];
   return findings.sort((left, right) => severities[right.severity] - severities[left.severity]);
 }
+
+const withoutLeader =
+  'clients cannot change the metadata, and the counts of leaderless and under-replicated partitions can be outdated';
 
 function quorumFindings({ quorum: { leaderId, voters }, silentNodes }: HealthInputs): HealthFinding[] {
   const findings: HealthFinding[] = [];
@@ -94,7 +98,7 @@ function quorumFindings({ quorum: { leaderId, voters }, silentNodes }: HealthInp
     findings.push({
       code: 'NO_LEADER',
       severity: 'critical',
-      summary: `the quorum has no leader, because ${silent.length} of ${of(voters.length, 'voter')} ${doNotRespond(silent.length)}; clients cannot change the metadata`,
+      summary: `the quorum has no leader, because ${silent.length} of ${of(voters.length, 'voter')} ${doNotRespond(silent.length)}; ${withoutLeader}`,
       remedy: `start the voters that do not respond, because the quorum needs ${neededCount} of ${of(voters.length, 'voter')}`,
       ...aboutSilent,
     });
@@ -102,7 +106,7 @@ function quorumFindings({ quorum: { leaderId, voters }, silentNodes }: HealthInp
     findings.push({
       code: 'NO_LEADER',
       severity: 'critical',
-      summary: 'the quorum has no leader, so clients cannot change the metadata',
+      summary: `the quorum has no leader, so ${withoutLeader}`,
       remedy:
         'wait some seconds until the voters have elected a leader. If the quorum still has no leader, check that each ' +
         'voter can connect to the peer endpoints of the other voters: odradek quorum status',
@@ -161,6 +165,26 @@ function brokerFindings({ quorum, image: { brokers, topics }, silentNodes }: Hea
       summary: `${lost.length} of ${of(brokers.size, 'broker')} ${problem}`,
       remedy: 'start the broker, or check that the broker can connect to the voters',
       ...about(lost.map(({ brokerId }) => `broker ${brokerId}`)),
+    },
+  ];
+}
+
+/** Without a leader of the quorum, the metadata still names a stopped broker as the leader of its partitions. */
+function silentLeaderFindings({ quorum, image, silentNodes }: HealthInputs): HealthFinding[] {
+  if (quorum.leaderId !== undefined) return [];
+  const unavailable = [...image.topics.values()].flatMap(({ name, partitions }) =>
+    partitions.flatMap(({ leader }, number) =>
+      leader !== undefined && silentNodes.has(leader) ? [`${name}-${number}`] : [],
+    ),
+  );
+  if (unavailable.length === 0) return [];
+  return [
+    {
+      code: 'PARTITION_LEADER_SILENT',
+      severity: 'critical',
+      summary: `${of(unavailable.length, 'partition')} cannot be written or read, because ${unavailable.length === 1 ? 'its leader' : 'their leaders'} ${doNotRespond(unavailable.length)}`,
+      remedy: 'start the nodes that do not respond; partitions get new leaders only while the quorum has a leader',
+      ...about(unavailable),
     },
   ];
 }

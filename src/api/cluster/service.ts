@@ -79,7 +79,13 @@ export function clusterService(options: ClusterServiceOptions): Service {
       /** `GetHealth` reads the metadata of this node, so it works without a quorum. */
       GetHealth: unaryMethod(getHealthRequestCodec, getHealthResponseCodec, async (context, request) => {
         const { revisionMin, maxWaitMs = 0 } = request;
-        if (revisionMin !== undefined) await metadata.waitForRevision(context, revisionMin, maxWaitMs);
+        // Without a leader, the revision cannot change. The wait ends in that case, so that the client learns of it.
+        const hasNoLeader = (): boolean => {
+          const current = describeQuorum();
+          return !current.ok || current.value.leaderId === undefined;
+        };
+        if (revisionMin !== undefined)
+          await metadata.waitForRevision(context, revisionMin, { waitMs: maxWaitMs, endsEarly: hasNoLeader });
         const quorum = describeQuorum();
         if (!quorum.ok) return quorum;
         const found = metadata.find();

@@ -81,6 +81,14 @@ interface MetadataChangeResult<Answer extends MetadataAnswer> {
   readonly revision: LogIndex;
 }
 
+interface RevisionWait {
+  readonly waitMs: number;
+  /** Is called every `earlyEndCheckMs`. The wait ends if the result is true. */
+  readonly endsEarly: () => boolean;
+}
+
+const earlyEndCheckMs = 1_000;
+
 export class MetadataClient {
   readonly find: MetadataClientOptions['find'];
   readonly #clock: Clock;
@@ -124,11 +132,15 @@ export class MetadataClient {
   async waitForRevision(
     { deadlineAtMs }: Pick<RequestContext, 'deadlineAtMs'>,
     revision: LogIndex,
-    waitMs: number,
+    { waitMs, endsEarly }: RevisionWait,
   ): Promise<void> {
     const quorum = this.find();
     if (!quorum.ok) return;
-    await quorum.value.waitUntilRevision(revision, Math.min(waitMs, replyWaitMs(deadlineAtMs, this.#clock)));
+    let leftMs = Math.min(waitMs, replyWaitMs(deadlineAtMs, this.#clock));
+    do {
+      await quorum.value.waitUntilRevision(revision, Math.min(leftMs, earlyEndCheckMs));
+      leftMs -= earlyEndCheckMs;
+    } while (leftMs > 0 && quorum.value.image.revision < revision && !endsEarly());
   }
 
   async change<Type extends MetadataAnswer['type']>(

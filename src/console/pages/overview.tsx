@@ -154,13 +154,15 @@ interface ClusterFactsProps {
 
 function ClusterFacts({ cluster, leaderId }: ClusterFactsProps): JSX.Element {
   const count = (value: number | undefined): string => formatCount(int(value));
+  // Only the leader of the quorum writes failures of brokers to the metadata.
+  const note = leaderId === undefined ? ' (can be outdated)' : '';
   return (
     <Facts
       facts={{
         Topics: count(cluster.topicCount),
         Partitions: count(cluster.partitionCount),
-        'Partitions without leader': count(cluster.leaderlessPartitionCount),
-        'Under-replicated partitions': count(cluster.underReplicatedPartitionCount),
+        'Partitions without leader': count(cluster.leaderlessPartitionCount) + note,
+        'Under-replicated partitions': count(cluster.underReplicatedPartitionCount) + note,
         'Leader of the quorum': leaderId === undefined ? 'none' : `node ${leaderId}`,
       }}
     />

@@ -172,6 +172,21 @@ describe('cluster health', () => {
     expect(findings[0]?.remedy).toContain('the quorum needs 2 of 3 voters');
   });
 
+  test('without a quorum, names the partitions whose leaders do not respond', async () => {
+    const server = new AdminServer({ brokers: 3 });
+    server.controller.requestOrFail(topicNamed('orders', { assignments: [1, 2, 3].map((id) => [brokerId(id)]) }));
+    server.silentNodes = [2, 3];
+    expect(codesOf(await healthOf(server))).not.toContain('PARTITION_LEADER_SILENT');
+    server.quorum = { ...singleVoterQuorum, leaderId: undefined };
+    const [noLeader, partitions] = (await healthOf(server)).findings;
+    expect(noLeader?.summary).toContain('partitions can be outdated');
+    expect(partitions).toMatchObject({
+      code: 'PARTITION_LEADER_SILENT',
+      summary: '2 partitions cannot be written or read, because their leaders do not respond',
+      subjects: ['orders-1', 'orders-2'],
+    });
+  });
+
   test('during an election, names a stopped voter, but not as the reason', async () => {
     const server = new AdminServer({ brokers: 3 });
     server.quorum = { ...singleVoterQuorum, leaderId: undefined };
