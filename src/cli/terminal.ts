@@ -111,7 +111,12 @@ export interface Terminal {
   clearScreen(): void;
   /** After this call, the process continues even if its output cannot be written. Nodes use this method. */
   ignoreOutputErrors(): void;
-  /** Waits until the output is written. After a call of `ignoreOutputErrors`, the method does not wait. */
+  /** If stdout cannot be written, the process waits for `cleanUp` before it ends. `cleanUp` needs a time limit. */
+  onOutputError(cleanUp: () => Promise<void>): void;
+  /**
+   * Waits until the output is written, and never resolves if stdout has failed. After a call of `ignoreOutputErrors`,
+   * the method does not wait.
+   */
   drain(): Promise<void>;
   /** Returns a Buffer if the line is not valid UTF-8, and undefined at the end of the input. */
   readLine(prompt: string): Promise<string | Buffer | undefined>;
@@ -140,14 +145,18 @@ export function processTerminal(): Terminal {
   const isInteractive = process.stdout.isTTY;
   const { NO_COLOR: noColour, TERM: term } = process.env;
   let endsOnOutputError = true;
+  let hasOutputFailed = false;
+  let cleanUp: (() => Promise<void>) | undefined;
   process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
     // If a node cannot write a line of its log, for example because the disk is full, the node continues without this
     // line.
-    if (!endsOnOutputError) return;
-    // The reader has closed the pipe, as `head` does.
-    if (code === 'EPIPE') process.exit(0);
-    process.stderr.write(`odradek: cannot write the output: ${message}\n`);
-    process.exit(1);
+    if (!endsOnOutputError || hasOutputFailed) return;
+    hasOutputFailed = true;
+    // EPIPE means that the reader has closed the pipe, as `head` does.
+    if (code !== 'EPIPE') process.stderr.write(`odradek: cannot write the output: ${message}\n`);
+    const exit = (): never => process.exit(code === 'EPIPE' ? 0 : 1);
+    if (cleanUp === undefined) exit();
+    else cleanUp().then(exit, exit);
   });
   let hasProgressLine = false;
   const rewriteLine = (text: string): void => {
@@ -183,13 +192,17 @@ export function processTerminal(): Terminal {
     ignoreOutputErrors() {
       endsOnOutputError = false;
     },
+    onOutputError(given) {
+      cleanUp = given;
+    },
     async drain() {
       if (!endsOnOutputError) return;
       for (const stream of [process.stdout, process.stderr])
         if (stream.writableLength > 0) await new Promise<void>((resolve) => void stream.write('', () => resolve()));
       // If stdout has failed, the handler of the event `error` ends the process with the right exit code. In that case,
       // `drain` must never resolve, because its caller would end the process with a different exit code.
-      if (process.stdout.errored !== null) await new Promise(() => {});
+      // Node.js sets `errored` before this event, and clears it afterwards.
+      if (hasOutputFailed || process.stdout.errored !== null) await new Promise(() => {});
     },
     ...lineReader(),
     get showsProgress() {

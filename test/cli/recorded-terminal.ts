@@ -20,7 +20,10 @@ export class RecordedTerminal implements Terminal {
   readonly canAsk: boolean;
   readonly typed: (string | Buffer)[];
   readonly prompts: string[] = [];
-  readonly #isStuck: boolean;
+  #isStuck: boolean;
+  #cleanUp: (() => Promise<void>) | undefined;
+  /** Number of lines after which the reader closes the pipe. */
+  linesMax = Infinity;
   readonly inputFraction = undefined;
   readonly showsProgress: boolean;
   stdout = '';
@@ -43,6 +46,11 @@ export class RecordedTerminal implements Terminal {
   }
 
   out(text: string | Uint8Array): void {
+    if (this.linesMax !== Infinity && this.stdout.split('\n').length > this.linesMax) {
+      this.#isStuck = true;
+      void this.#cleanUp?.();
+      return;
+    }
     this.stdout += typeof text === 'string' ? text : Buffer.from(text).toString(isUtf8(text) ? 'utf8' : 'latin1');
   }
 
@@ -61,6 +69,10 @@ export class RecordedTerminal implements Terminal {
   clearScreen(): void {}
 
   ignoreOutputErrors(): void {}
+
+  onOutputError(cleanUp: () => Promise<void>): void {
+    this.#cleanUp = cleanUp;
+  }
 
   drain(): Promise<void> {
     return this.#isStuck ? new Promise(() => {}) : Promise.resolve();

@@ -209,7 +209,8 @@ async function searchTopic(
 
 export function checkPartition(what: string, partition: number, partitionCount: number): number {
   if (partition < partitionCount) return partition;
-  throw usageError(`${what} is ${partition}, but the topic has only the partitions 0 to ${partitionCount - 1}`);
+  const existing = partitionCount === 1 ? 'partition 0' : `the partitions 0 to ${partitionCount - 1}`;
+  throw usageError(`${what} is ${partition}, but the topic has only ${existing}`);
 }
 
 async function findPartitionRange(
@@ -321,6 +322,9 @@ function isOpen({ next, until }: PartitionRange): boolean {
 
 const sessionSetting = duration({ about: '', default: '10s', min: 3_000, max: 1_800_000 });
 
+/** Maximum time to commit and to leave the group after stdout has failed, for example because `head` has ended. */
+const leaveMsMax = 2_000;
+
 /** Runs until ctrl-C or --limit, and commits the offsets of printed records. */
 export async function consumeAsGroup(
   context: CommandContext,
@@ -361,6 +365,7 @@ export async function consumeAsGroup(
         onRevoked: (partitions) => assignment.remove(partitions),
         onLost: (partitions) => assignment.remove(partitions),
       });
+      terminal.onOutputError(() => consumer.close({ timeoutMs: leaveMsMax }));
       const stopped = signals.waitUntilFirst().then(() => consumer.close());
       try {
         while (remaining > 0) {
@@ -381,7 +386,7 @@ export async function consumeAsGroup(
       }
     },
     outageLog(terminal),
-  );
+  ).finally(() => signals.close());
 }
 
 /**

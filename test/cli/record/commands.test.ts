@@ -109,7 +109,7 @@ test('impossible requests are rejected with what to do next', async () => {
   ).toMatchObject({ exit: 'usage', message: '--key-separator is empty' });
   expect(
     await failureOf((context) => consumeRecords(context, 'orders', { from: 'start', partition: '9' })),
-  ).toMatchObject({ message: '--partition is 9, but the topic has only the partitions 0 to 0' });
+  ).toMatchObject({ message: '--partition is 9, but the topic has only partition 0' });
   expect(await failureOf((context) => consumeRecords(context, 'orders', { from: '7' }))).toMatchObject({
     message: '--from is 7, but partition 0 is empty; its next record gets the offset 0',
   });
@@ -400,6 +400,18 @@ test('a group member shows that it waits for partitions', async () => {
   expect(err).toMatch(
     /^\rwaiting for partitions of group billing \(1s, until ctrl-C\)\r[^]*\rgroup billing has assigned these partitions to this command: 0\n$/,
   );
+});
+
+test('a group member leaves when its output is closed, and commits only the printed records', async () => {
+  const odradek = await startRecordCommands(27, '1');
+  await odradek.run(write, { lines: ['first', 'second', 'third', 'fourth'] });
+  const member = (context: CommandContext) =>
+    consumeAsGroup(context, 'orders', { group: 'billing', session: '30s', limit: '3' });
+  const meanwhile = async (terminal: RecordedTerminal): Promise<void> => {
+    terminal.linesMax = 2;
+  };
+  expect((await odradek.run(member, { meanwhile, forMs: 3_000 })).out).toEqual(['first', 'second']);
+  expect((await odradek.run(member, { forMs: 3_000 })).out).toEqual(['third', 'fourth']);
 });
 
 test('a group member reports committed offsets that replace --from, and each change of its partitions', async () => {
