@@ -1,11 +1,12 @@
 /**
  * `odradek group reset`, `export` and `import`: set and print the committed offsets of a consumer group.
  */
+import { suggestion } from '../../base/nearest-name.ts';
 import { parseOffset } from '../../base/positions.ts';
 import type { ResetOffsetsOptions, ResetTarget, TopicPartitions } from '../../client/admin/groups.ts';
 import type { Position } from '../../client/topic-partition.ts';
 import type { OffsetResetResult } from '../../wire/api/group-admin.ts';
-import { callCluster, type CommandContext } from '../cluster-client.ts';
+import { callCluster, listAll, type CommandContext } from '../cluster-client.ts';
 import { CliError, usageError } from '../errors.ts';
 import { counted, orDash, printListing, type ListColumn } from '../output.ts';
 import { parsePosition } from '../record/offset-range.ts';
@@ -26,6 +27,7 @@ interface ResetOptions extends ImportOptions {
 export async function resetGroup(context: CommandContext, name: string, options: ResetOptions): Promise<void> {
   const partitions = (options.topic ?? []).map(readPartitions);
   const target = readTarget(options, context.clock.wallMs());
+  const note = partitions.length === 0 ? '' : await missingGroupNote(context, name, options);
   try {
     if (typeof target === 'object' && 'beforeEnd' in target) {
       const positions = await positionsBeforeEnd(context, name, partitions, target.beforeEnd);
@@ -39,6 +41,18 @@ export async function resetGroup(context: CommandContext, name: string, options:
       await fetchGroup(context, name);
     throw error;
   }
+  context.terminal.err(note);
+}
+
+/** With --topic, a reset creates a missing group. Returns a note in that case, because the name may be mistyped. */
+async function missingGroupNote(context: CommandContext, name: string, { dryRun }: ImportOptions): Promise<string> {
+  // The reset can succeed even if the list fails, because the list needs all coordinators.
+  const groups = await listAll(context, (admin) => admin.groups.list()).catch(() => undefined);
+  const names = groups?.map(({ group }): string => group);
+  if (names === undefined || names.includes(name)) return '';
+  const effect =
+    dryRun === true ? 'does not exist, so the reset would create it' : 'did not exist, so the reset created it';
+  return `group ${name} ${effect}${suggestion(name, names)}\n`;
 }
 
 /**
@@ -106,9 +120,22 @@ async function printReset(
     plain: (result) => result,
     whenEmpty: 'no partition matches',
   });
+  if (typeof target === 'object' && 'offset' in target) context.terminal.err(outOfRangeNotes(target.offset, results));
   const members = membersFenced === 0 ? '' : `; ${counted(membersFenced, 'member')} will join again`;
   context.terminal.err(
     dryRun ? 'dry run: the offsets did not change\n' : `the offsets of group ${name} were reset${members}\n`,
+  );
+}
+
+/** The cluster replaces an offset outside a partition with the start or the end of that partition. */
+function outOfRangeNotes(wanted: number, results: readonly OffsetResetResult[]): string {
+  const note = (count: number, side: string, boundary: string): string =>
+    count === 0
+      ? ''
+      : `offset ${wanted} is ${side} the ${boundary} of ${counted(count, 'partition')}, so the reset uses the ${boundary} there\n`;
+  return (
+    note(results.filter(({ after }) => after < wanted).length, 'after', 'end') +
+    note(results.filter(({ after }) => after > wanted).length, 'before', 'start')
   );
 }
 

@@ -107,6 +107,16 @@ test('a group is reset, exported to another group and deleted, and each command 
     );
 });
 
+test('a reset reports a new group, and an offset after the end of a partition', async () => {
+  const at = await new GroupTerminal().start();
+  const reset = (name: string, to: string, dryRun = false): Promise<string> =>
+    at.run((context) => resetGroup(context, name, { to, topic: ['orders'], dryRun }));
+  expect(await reset('biling', 'start', true)).toContain('does not exist, so the reset would create it');
+  expect(await reset('biling', 'start')).toContain('did not exist, so the reset created it; did you mean billing?\n');
+  expect(await reset('billing', '0')).not.toContain('so the reset');
+  expect(await reset('billing', '9999')).toContain('offset 9999 is after the end of 2 partitions, so the reset uses');
+});
+
 test.each([
   [{}, 'use exactly one of --to, --shift and --like'],
   [{ to: 'start', shift: '1' }, 'use exactly one of --to, --shift and --like'],
