@@ -60,7 +60,18 @@ function failureOf(error: unknown, command: string, words: readonly string[]): C
       hint: 'use --set SECTION.NAME=VALUE, such as --set api.listen=127.0.0.1:8081;\n`odradek config example` lists all settings',
     };
   const hints = words.flatMap((word) => kafkaOptionHints.get(word.replace(/=.*/, '')) ?? []);
+  const commandHint = commandHintOf(error, command);
+  if (commandHint !== undefined) hints.push(commandHint);
   return { exit: 'usage', message, hint: [...hints, `${command} --help lists the commands and options`].join(';\n') };
+}
+
+function commandHintOf({ code, message }: CommanderError, command: string): string | undefined {
+  if (command === 'odradek produce' && code === 'commander.excessArguments')
+    return 'the command reads records from standard input, one per line: echo hello | odradek produce TOPIC';
+  // `--topic` is not in `kafkaOptionHints`, because other commands have this option.
+  if (['odradek produce', 'odradek consume'].includes(command) && /^error: unknown option '--topic['=]/.test(message))
+    return `instead of --topic, write the topic after the command: ${command} TOPIC`;
+  return undefined;
 }
 
 /** Returns the full name of the command, for example `odradek topic create`. */

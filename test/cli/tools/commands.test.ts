@@ -104,6 +104,12 @@ test("an option of Kafka's tools is rejected with the option that replaces it", 
   const hint = 'use -b HOST:PORT with the gRPC port';
   await expectError(['--bootstrap-server', 'a:9092', 'topic', 'list'], 2, hint);
   await expectError(['consume', 'orders', '--from-beginning', '--bootstrap-server=a:9092'], 2, hint);
+  await expectError(['consume', '--topic', 'orders'], 2, 'after the command: odradek consume TOPIC');
+  await expectError(['produce', '--topic=orders'], 2, 'after the command: odradek produce TOPIC');
+});
+
+test('produce with a record as an argument explains that records come from standard input', async () => {
+  await expectError(['produce', 'greetings', 'hello'], 2, 'reads records from standard input');
 });
 
 test('the version is also an option, as in other programs', async () => {
