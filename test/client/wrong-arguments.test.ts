@@ -26,6 +26,7 @@ const kafkaMessage = { topic: 'orders', messages: [{ value: 'x' }] };
 test.each<[call: string, values: unknown[], message: string]>([
   ['send', [kafkaMessage], 'the topic is an object; the first argument is the topic, and the second one is the data'],
   ['send', ['orders', 'text'], `the record is "text"; use an object, such as { key: 'u1', value: 'a coat' }`],
+  ['send', ['orders', [{ value: 'x' }]], 'the record is a list; to send several records, use sendMany'],
   ['send', ['orders'], 'the record is undefined; use an object'],
   ['send', ['orders', { value: { total: 7 } }], 'its value is an object; keys, values and headers must be strings'],
   ['send', ['orders', { key: 7, value: 'x' }], 'its key is 7; keys, values and headers must be strings'],

@@ -18,7 +18,10 @@ export function readRecord(
   checkRecord(given);
   const { key = null, value, headers, timestampMs } = given;
   if (!isField(key)) throw wrongType(topic, `its key is ${describeValue(key)}`);
-  if (!isField(value)) throw wrongType(topic, `its value is ${describeValue(value)}`);
+  if (!isField(value))
+    throw Array.isArray(given)
+      ? invalidRecord(topic, 'the record is a list; to send several records, use sendMany(topic, records)')
+      : wrongType(topic, `its value is ${describeValue(value)}`);
   target.key = key;
   target.value = value;
   target.headers = headers === undefined ? undefined : checkHeaders(topic, headers);
