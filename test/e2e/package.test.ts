@@ -42,8 +42,9 @@ beforeAll(() => {
   symlinkSync(join(root, 'node_modules'), join(tree, 'node_modules'));
   const { MAKEFLAGS: _flags, ...env } = process.env;
   const packed = execFileSync('npm', ['pack', '--silent'], { cwd: tree, env, encoding: 'utf8' });
+  // Scripts use the output as a file name, so it must contain no messages of the build.
   mkdirSync(dirname(installed), { recursive: true });
-  execFileSync('tar', ['-xzf', join(tree, packed.trim().split('\n').at(-1) ?? ''), '-C', project]);
+  execFileSync('tar', ['-xzf', join(tree, packed.trim()), '-C', project]);
   renameSync(join(project, 'package'), installed);
   const { dependencies } = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8')) as {
     dependencies: object;
