@@ -144,20 +144,6 @@ function withProgramName(text: string): string {
 export function processTerminal(): Terminal {
   const isInteractive = process.stdout.isTTY;
   const { NO_COLOR: noColour, TERM: term } = process.env;
-  let endsOnOutputError = true;
-  let hasOutputFailed = false;
-  let cleanUp: (() => Promise<void>) | undefined;
-  process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-    // If a node cannot write a line of its log, for example because the disk is full, the node continues without this
-    // line.
-    if (!endsOnOutputError || hasOutputFailed) return;
-    hasOutputFailed = true;
-    // EPIPE means that the reader has closed the pipe, as `head` does.
-    if (code !== 'EPIPE') process.stderr.write(`odradek: cannot write the output: ${message}\n`);
-    const exit = (): never => process.exit(code === 'EPIPE' ? 0 : 1);
-    if (cleanUp === undefined) exit();
-    else cleanUp().then(exit, exit);
-  });
   let hasProgressLine = false;
   const rewriteLine = (text: string): void => {
     hasProgressLine = text !== '';
@@ -189,6 +175,36 @@ export function processTerminal(): Terminal {
     clearScreen() {
       if (isInteractive) process.stdout.write('\u001B[H\u001B[2J');
     },
+    ...outputErrorHandling(),
+    ...lineReader(),
+    get showsProgress() {
+      return process.stderr.isTTY;
+    },
+    get inputFraction() {
+      const input = fstatSync(0);
+      return input.isFile() && input.size > 0
+        ? (process.stdin as unknown as ReadStream).bytesRead / input.size
+        : undefined;
+    },
+  };
+}
+
+function outputErrorHandling(): Pick<Terminal, 'ignoreOutputErrors' | 'onOutputError' | 'drain'> {
+  let endsOnOutputError = true;
+  let hasOutputFailed = false;
+  let cleanUp: (() => Promise<void>) | undefined;
+  process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
+    // If a node cannot write a line of its log, for example because the disk is full, the node continues without this
+    // line.
+    if (!endsOnOutputError || hasOutputFailed) return;
+    hasOutputFailed = true;
+    // EPIPE means that the reader has closed the pipe, as `head` does.
+    if (code !== 'EPIPE') process.stderr.write(`odradek: cannot write the output: ${message}\n`);
+    const exit = (): never => process.exit(code === 'EPIPE' ? 0 : 1);
+    if (cleanUp === undefined) exit();
+    else cleanUp().then(exit, exit);
+  });
+  return {
     ignoreOutputErrors() {
       endsOnOutputError = false;
     },
@@ -203,16 +219,6 @@ export function processTerminal(): Terminal {
       // `drain` must never resolve, because its caller would end the process with a different exit code.
       // Node.js sets `errored` before this event, and clears it afterwards.
       if (hasOutputFailed || process.stdout.errored !== null) await new Promise(() => {});
-    },
-    ...lineReader(),
-    get showsProgress() {
-      return process.stderr.isTTY;
-    },
-    get inputFraction() {
-      const input = fstatSync(0);
-      return input.isFile() && input.size > 0
-        ? (process.stdin as unknown as ReadStream).bytesRead / input.size
-        : undefined;
     },
   };
 }

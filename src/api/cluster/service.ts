@@ -80,12 +80,8 @@ export function clusterService(options: ClusterServiceOptions): Service {
       GetHealth: unaryMethod(getHealthRequestCodec, getHealthResponseCodec, async (context, request) => {
         const { revisionMin, maxWaitMs = 0 } = request;
         // Without a leader, the revision cannot change. The wait ends in that case, so that the client learns of it.
-        const hasNoLeader = (): boolean => {
-          const current = describeQuorum();
-          return !current.ok || current.value.leaderId === undefined;
-        };
-        if (revisionMin !== undefined)
-          await metadata.waitForRevision(context, revisionMin, { waitMs: maxWaitMs, endsEarly: hasNoLeader });
+        const wait = { waitMs: maxWaitMs, endsEarly: () => !hasLeader(describeQuorum()) };
+        if (revisionMin !== undefined) await metadata.waitForRevision(context, revisionMin, wait);
         const quorum = describeQuorum();
         if (!quorum.ok) return quorum;
         const found = metadata.find();
@@ -123,6 +119,10 @@ export function clusterService(options: ClusterServiceOptions): Service {
       ...nodeMethods,
     },
   };
+}
+
+function hasLeader(quorum: Result<QuorumDescription, ApiProblem>): boolean {
+  return quorum.ok && quorum.value.leaderId !== undefined;
 }
 
 /**
