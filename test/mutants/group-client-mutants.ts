@@ -15,9 +15,9 @@ export const groupClientMutants: readonly Mutant[] = [
     replace: `if (this.#driver === undefined && command.type === 'fetch-offsets')
       return Promise.resolve({ type: 'done', answer: { type: 'offsets', offsets: new Map() } });
     if (this.#driver === undefined) return Promise.resolve({ type: 'loading' });`,
-    tests: ['test/node/group-service.test.ts'],
+    tests: ['test/broker/coordinator/shard.test.ts'],
     scenario,
-    breaks: /G1: |G3: |every node describes a group/,
+    breaks: /G1: |G3: |G7: /,
   },
   {
     id: 'GC02',
