@@ -231,9 +231,10 @@ export class TlsAcceptor {
     if (connection === undefined) return void socket.destroy();
     this.#handshakes.delete(peer);
     this.#begun.delete(connection);
-    const certificate = peerCertificateOf(socket);
-    if (certificate !== undefined && !socket.authorized)
-      return this.#refuse(socket, 'certificate', `the certificate is not valid: ${String(socket.authorizationError)}`);
+    const why = String(socket.authorizationError);
+    if (!socket.authorized && why !== noCertificateError)
+      return this.#refuse(socket, 'certificate', `the certificate is not valid: ${why}`);
+    const certificate = verifiedCertificateOf(socket);
     const identity: Identity | undefined =
       certificate === undefined ? { type: 'anonymous' } : identityOfCertificate(certificate);
     if (identity === undefined)
@@ -307,12 +308,16 @@ const noFile = new Uint8Array(0);
  */
 const alternativeName = /([\w ]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
 
+/** Node.js reports this error if the client has sent no certificate. */
+const noCertificateError = 'UNABLE_TO_GET_ISSUER_CERT';
+
 /**
- * Replaces `getPeerX509Certificate` of Node.js, which never frees the other certificates of the chain. With long chains,
- * a rejected client could use up the memory of the node.
+ * Returns the certificate of the peer only if OpenSSL has verified it, because a malformed certificate can crash the
+ * decoder of Node.js. The function avoids `getPeerX509Certificate`, which never frees the rest of the chain.
  */
-export function peerCertificateOf(socket: TLSSocket): X509Certificate | undefined {
-  // The result has no fields if the peer has sent no certificate, and is null if the socket is closed.
+export function verifiedCertificateOf(socket: TLSSocket): X509Certificate | undefined {
+  if (!socket.authorized) return undefined;
+  // The result is null if the socket is closed.
   const raw = (socket.getPeerCertificate() as { readonly raw?: Buffer } | null)?.raw;
   return raw === undefined ? undefined : new X509Certificate(raw);
 }

@@ -17,7 +17,7 @@ import { assert } from '../../base/assert.ts';
 import { revocationName } from '../../base/identity.ts';
 import { statusOf, type Status } from '../../base/status.ts';
 import type { Channel, OpenedStream, StreamHandlers, StreamOptions } from '../../ports/stream.ts';
-import { hasLostCa, identityOfCertificate, peerCertificateOf, pemOptions, type ListenerTls } from '../tls.ts';
+import { hasLostCa, identityOfCertificate, verifiedCertificateOf, pemOptions, type ListenerTls } from '../tls.ts';
 import { deadlineMsMax } from './internals.ts';
 import { HandlerFaults } from './handler-faults.ts';
 import { GrpcOpenedStream } from './opened-stream.ts';
@@ -184,7 +184,7 @@ class TlsCredentials extends ChannelCredentials {
    * and password hashes, so a connection to an untrusted node must not stay open.
    */
   #watchCertificate(socket: TLSSocket, ca: Uint8Array | undefined): void {
-    const certificate = peerCertificateOf(socket);
+    const certificate = verifiedCertificateOf(socket);
     const identity = certificate && identityOfCertificate(certificate);
     const name = identity && revocationName(identity);
     const check = (): void => {

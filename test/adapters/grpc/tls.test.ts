@@ -174,6 +174,26 @@ test('a listener does not call getPeerX509Certificate, which leaks the chain of 
   expect(leaking).not.toHaveBeenCalled();
 });
 
+test('a listener does not decode a certificate that OpenSSL has not verified', async () => {
+  const authority = makeTestAuthority();
+  const { listener, accepted } = await listenSecurely({ ...authority.node(1), clientCa: authority.cert }, false);
+  const decodedBy: (number | undefined)[] = [];
+  const decode = Reflect.get(TLSSocket.prototype, 'getPeerCertificate');
+  const decoding = vi.spyOn(TLSSocket.prototype, 'getPeerCertificate').mockImplementation(function (
+    this: TLSSocket,
+    detailed,
+  ) {
+    decodedBy.push(this.localPort);
+    return decode.call(this, detailed);
+  });
+  cleanups.push(() => decoding.mockRestore());
+  await callWith(listener, { ca: authority.cert, identity: makeTestAuthority().admin('alice') }, accepted);
+  const anonymous = await callWith(listener, { ca: authority.cert }, accepted);
+  expect(anonymous.identity).toEqual({ type: 'anonymous' });
+  // The clients also decode a certificate: the verified certificate of the listener.
+  expect(decodedBy).not.toContain(hostAndPort(listener.endpoint).port);
+});
+
 test('the port for nodes accepts only connections of nodes', async () => {
   const authority = makeTestAuthority();
   const { listener, accepted, logged } = await listenSecurely({ ...authority.node(1), clientCa: authority.cert }, true);
