@@ -442,7 +442,9 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
     this.#idleCheckedMs = nowMs;
     for (const [transactionalId, known] of this.#producers) {
       const isIdle = known.phase !== 'ongoing' && !isEnding(known) && !this.#hanging.has(transactionalId);
-      if (isIdle && wallMs - known.changedMs > this.#limits.idleMsMax) this.#put(transactionalId, undefined);
+      const { idleMsMax, crowdedIdleMsMax, newStateBytesMax } = this.#limits;
+      const keptMs = this.#sizeBytes > 0.75 * newStateBytesMax ? Math.min(crowdedIdleMsMax, idleMsMax) : idleMsMax;
+      if (isIdle && wallMs - known.changedMs > keptMs) this.#put(transactionalId, undefined);
     }
   }
 

@@ -29,6 +29,8 @@ export const transactionLimits = {
   timeoutMsMax: 3_600_000,
   /** If a producer has no transaction for this long, the coordinator deletes its state. */
   idleMsMax: 7 * 24 * 3_600_000,
+  /** Replaces `idleMsMax` while the producers use more than three quarters of `newStateBytesMax`. */
+  crowdedIdleMsMax: 3_600_000,
   answersWaitingMax: 20_000,
 } as const;
 

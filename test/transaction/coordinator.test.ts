@@ -365,6 +365,24 @@ test('a transaction cannot contain more groups than fit into its record', () => 
   expect(harness.add('app', 0, [], groups)).toMatchObject({ problem: { type: 'limit-reached', limit: 'groupsMax' } });
 });
 
+test.each([
+  ['a nearly full coordinator deletes', 16, { problem: { type: 'unknown-producer' } }],
+  ['a half full coordinator keeps', 10, done],
+])('%s a producer that has been idle for an hour', (_, largeCount, expected) => {
+  const harness = new TestTransactions();
+  harness.init('app');
+  harness.add('app', 0, [0], []);
+  harness.end('app', 0, 'commit');
+  harness.applyOutcome();
+  const partitions = Array.from({ length: 10_000 }, (_item, at) => at);
+  for (let at = 0; at < largeCount; at += 1) harness.begin(`large-${at}`, 1, partitions);
+  harness.pass(1);
+  harness.pass(3_500_000);
+  expect(harness.end('app', 0, 'commit')).toMatchObject(done);
+  harness.pass(200_000);
+  expect(harness.end('app', 0, 'commit')).toMatchObject(expected);
+});
+
 test('a full coordinator rejects new ids and larger transactions, but ends open transactions', () => {
   const harness = new TestTransactions();
   const partitions = Array.from({ length: 10_000 }, (_, at) => at);
