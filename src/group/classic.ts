@@ -514,8 +514,8 @@ function checkGrowth(
   previous: ClassicMember | undefined,
   { edit, limits }: ClassicContext,
 ): GroupRefusal | undefined {
-  if (previous === undefined) return checkStateSize(edit.table, limits, 'newStateBytesMax');
-  const grows = classicMemberBytes(memberOf(command)) > classicMemberBytes(previous);
+  if (edit.table.get(command.groupId) === undefined) return checkStateSize(edit.table, limits, 'newStateBytesMax');
+  const grows = previous === undefined || classicMemberBytes(memberOf(command)) > classicMemberBytes(previous);
   return grows ? checkStateSize(edit.table, limits, 'stateBytesMax') : undefined;
 }
 

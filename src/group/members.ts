@@ -43,10 +43,14 @@ export function decideHeartbeat(
   if (command.instanceId !== undefined && command.instanceId !== member.instanceId)
     return refused({ type: 'unknown-member', memberId });
   if (epoch > member.epoch) return refused({ type: 'fenced-member-epoch', epoch, current: member.epoch });
-  const sizeProblem = spec === undefined ? undefined : checkGrowth(edit, { previous: member, spec }, context);
-  if (sizeProblem !== undefined) return refused(sizeProblem);
+  const isChanged = spec !== undefined && !isSameSpec(spec, member);
+  const limitProblem = isChanged
+    ? (checkLimits(edit, { group, isNew: false, spec }, context) ??
+      checkGrowth(edit, { previous: member, spec }, context))
+    : undefined;
+  if (limitProblem !== undefined) return refused(limitProblem);
   if (epoch === member.epoch) acknowledgeRevocation(edit, command, command.owned);
-  if (spec !== undefined && !isSameSpec(spec, member)) {
+  if (isChanged) {
     const current = edit.table.get(groupId)?.members.get(memberId) ?? member;
     edit.put({ type: 'member', groupId, memberId, value: { ...current, ...spec } });
     rebalance(edit, groupId, context);
@@ -178,6 +182,8 @@ function checkLimits(
   { limits, topics }: DecideContext,
 ): GroupRefusal | undefined {
   if (group === undefined && table.groups.size >= limits.groupsMax) return limitReached(limits, 'groupsMax');
+  const sizeProblem = group === undefined ? checkStateSize(table, limits, 'newStateBytesMax') : undefined;
+  if (sizeProblem !== undefined) return sizeProblem;
   if (isNew && (group?.members.size ?? 0) >= limits.membersPerGroupMax)
     return limitReached(limits, 'membersPerGroupMax');
   if (spec.topics.flatMap((topic) => regexIn(topic) ?? []).some((regex) => isTooComplex(topics, regex)))
@@ -193,9 +199,8 @@ function checkGrowth(
   { previous, spec }: { previous: MemberSpec | undefined; spec: MemberSpec },
   { limits }: DecideContext,
 ): GroupRefusal | undefined {
-  if (previous === undefined) return checkStateSize(table, limits, 'newStateBytesMax');
   const problem = checkStateSize(table, limits, 'stateBytesMax');
-  if (problem === undefined) return undefined;
+  if (problem === undefined || previous === undefined) return problem;
   const known = new Set(previous.topics);
   return specBytes(spec) > specBytes(previous) || spec.topics.some((topic) => !known.has(topic)) ? problem : undefined;
 }

@@ -256,9 +256,9 @@ export function checkOffsetLimits(
   { limits }: DecideContext,
 ): GroupRefusal | undefined {
   if (offsets.some(({ note }) => note.length > limits.noteLengthMax)) return limitReached(limits, 'noteLengthMax');
-  const problem = checkStateSize(table, limits, 'newStateBytesMax');
-  if (problem === undefined) return undefined;
   const group = table.get(groupId);
+  const problem = checkStateSize(table, limits, group === undefined ? 'newStateBytesMax' : 'stateBytesMax');
+  if (problem === undefined) return undefined;
   const needsMemory = ({ topicId, partition, note }: OffsetToCommit): boolean =>
     note.length > (group?.offsets.get(topicId)?.get(partition)?.note.length ?? -1);
   return group === undefined || offsets.some(needsMemory) ? problem : undefined;

@@ -15,10 +15,7 @@ export const groupLimits = {
    * must be large enough for twelve times this size.
    */
   stateBytesMax: 128 * 1024 * 1024,
-  /**
-   * At this size, the coordinator rejects new groups, members and offsets. The rest of `stateBytesMax` is a reserve for
-   * the rebalances and transactions of existing groups.
-   */
+  /** At this size, the coordinator rejects new groups. The rest of `stateBytesMax` is a reserve for existing groups. */
   newStateBytesMax: 120 * 1024 * 1024,
   groupsMax: 10_000,
   membersPerGroupMax: 1_000,

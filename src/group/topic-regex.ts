@@ -39,11 +39,12 @@ const sizeMax = 10_000;
 const nestingMax = 100;
 /** Maximum number in a repetition such as `a{99}`. RE2 has the same limit. */
 const repetitionsMax = 1_000;
+const knownPositionsMax = 1_000;
 /**
- * Maximum number of states that one `TopicRegex` visits for all names together. An ordinary expression visits only a
- * few thousand states, because the result of each visit is cached.
+ * The work limit of one `TopicRegex`: it can visit `atStart` states, and `perCharacter` more for each character of a
+ * name. A list of a hundred parts such as `.*orders.*` stays below the limit for any names.
  */
-const visitsMax = 500_000;
+const visitsMax = { atStart: 500_000, perCharacter: 1_000 };
 
 const isWord = (character: string): boolean => /^\w$/.test(character);
 const isWordBoundary: PositionTest = (before, after) => isWord(before) !== isWord(after);
@@ -258,7 +259,7 @@ export class TopicRegex {
    * a cached position.
    */
   readonly #known = new Map<string, Position>();
-  #visits = 0;
+  #visitsLeft = visitsMax.atStart;
 
   private constructor(start: State) {
     this.#start = { states: [start], before: '', next: new Map() };
@@ -276,13 +277,14 @@ export class TopicRegex {
 
   /** True if the expression has used up its work limit. From then on, the expression matches no name. */
   get isExhausted(): boolean {
-    return this.#visits > visitsMax;
+    return this.#visitsLeft < 0;
   }
 
   matches(name: string): boolean {
     let position = this.#start;
     for (const character of name) {
       if (this.isExhausted) return false;
+      this.#visitsLeft += visitsMax.perCharacter;
       position = position.next.get(character) ?? this.#read(position, character);
     }
     position.isMatch ??= this.#reachableStates(position, '').some(({ type }) => type === 'end');
@@ -298,6 +300,10 @@ export class TopicRegex {
     // word character.
     const key = `${isWord(character)} ${ids.join()}`;
     const position = this.#known.get(key) ?? { states: [...states], before: character, next: new Map() };
+    if (this.#known.size >= knownPositionsMax) {
+      this.#known.clear();
+      this.#start.next.clear();
+    }
     this.#known.set(key, position);
     from.next.set(character, position);
     return position;
@@ -307,7 +313,7 @@ export class TopicRegex {
     const found = new Set<State>();
     const left = [...states];
     for (let state = left.pop(); state !== undefined; state = left.pop()) {
-      this.#visits += 1;
+      this.#visitsLeft -= 1;
       if (found.has(state)) continue;
       found.add(state);
       if (state.type === 'branch') left.push(...state.targets);

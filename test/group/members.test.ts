@@ -301,6 +301,8 @@ test('a member cannot join if its regular expression needs too much work for the
   const join = (regex: string) => harness.callAndExpectAnswer(heartbeat('a', 0, { spec: spec({ topics: [regex] }) }));
   expect(join('/((.?){1000}){3}/')).toMatchObject({ problem: { type: 'invalid', field: 'member.topics' } });
   expect(join('/(.?){200}/')).toMatchObject({ type: 'done' });
+  const changed = heartbeat('a', 1, { spec: spec({ topics: ['/((.?){1000}){3}/'] }) });
+  expect(harness.callAndExpectAnswer(changed)).toMatchObject({ problem: { type: 'invalid' } });
 });
 
 test('a member whose topic names would not fit into its record cannot join', () => {

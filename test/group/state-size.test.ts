@@ -45,18 +45,19 @@ class SmallCoordinator extends CoordinatorHarness {
 }
 
 test('a full coordinator rejects new groups, members and offsets until a group is deleted', () => {
-  const harness = new SmallCoordinator(100_000);
+  const harness = new SmallCoordinator(8_000);
   harness.fill();
   harness.replaceCoordinator();
   const growing: readonly GroupCommand[] = [
     commit([noted(1, 0)]),
     commit([noted(0, 4_001)]),
-    commit([noted(0, 0)], billing),
     { type: 'reset-offsets', groupId: other, offsets: [noted(1, 0)], force: true },
-    join('a'),
-    joinRequest('a'),
+    { ...join('a'), groupId: other },
+    { ...joinRequest('a'), groupId: other },
   ];
-  for (const command of growing) expect(harness.send(command)).toBe('newStateBytesMax');
+  for (const command of growing) expect(harness.send(command)).toBe('stateBytesMax');
+  for (const command of [commit([noted(0, 0)], billing), join('a'), joinRequest('a')])
+    expect(harness.send(command)).toBe('newStateBytesMax');
   expect(harness.commitInTransaction(billing)).toBe('newStateBytesMax');
   expect(harness.send({ type: 'delete-group', groupId: other })).toBe('done');
   expect(harness.send(join('a'))).toBe('done');
@@ -77,12 +78,13 @@ test('a member of a full coordinator can send heartbeats, replace its offsets, j
   expect(harness.send({ type: 'leave', groupId: billing, memberId: member.memberId })).toBe('done');
 });
 
-test('existing groups can use the reserve for subscriptions and transactions', () => {
+test('existing groups can use the reserve for members, offsets, subscriptions and transactions', () => {
   const harness = new SmallCoordinator(100_000);
   harness.send(join('a'));
   harness.fill();
   expect(harness.send(heartbeat('a', 1, { spec: spec({ topics: ['*'] }) }))).toBe('done');
   expect(harness.commitInTransaction()).toBe('done');
+  expect([harness.send(join('b')), harness.send(commit([noted(1, 10)]))]).toEqual(['done', 'done']);
 });
 
 test.each([

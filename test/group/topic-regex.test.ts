@@ -107,3 +107,12 @@ test('ordinary expressions stay below the work limit with 100,000 topics', () =>
     expect(count).toBe(names.filter((name) => reference.test(name)).length);
   }
 });
+
+test('a list of a hundred words with wildcards stays below the work limit', () => {
+  const words = Array.from({ length: 100 }, (_, at) => `w${(at * 7_919).toString(36)}`);
+  const names = Array.from({ length: 500 }, (_, at) =>
+    [1, 3, 7].map((step) => words[(at * step + (at >> 4)) % 100]).join('.'),
+  );
+  const parsed = TopicRegex.parse(words.map((word) => `.*${word}.*`).join('|'));
+  expect(names.filter((name) => parsed.ok && parsed.value.matches(name))).toEqual(names);
+});

@@ -252,7 +252,7 @@ export const groupMutants: readonly Mutant[] = [
     id: 'GRL09',
     bug: 'a regular expression has no work limit',
     file: 'src/group/topic-regex.ts',
-    find: 'this.#visits += 1;',
+    find: 'this.#visitsLeft -= 1;',
     replace: '',
     tests: ['test/group/topic-regex.test.ts'],
     breaks: /used up its work limit/,
