@@ -116,17 +116,16 @@ export class SendWindow {
 }
 
 /**
- * Each chunk of an incomplete message counts as at least this many bytes. A chunk of one byte needs about a hundred
- * bytes of memory, so a client could otherwise exceed the limits many times over.
+ * Memory that a header or a chunk of data needs in addition to its bytes. Without this amount, a client could exceed the
+ * memory limits a hundred times over with chunks of one byte.
  */
-export const chunkBytesMin = 1024;
+export const chunkOverheadBytes = 128;
 
 export class ReceivedBytes {
   readonly #budget: PeerMemoryBudget;
   readonly #peer: string;
   #bytes = 0;
-  /** Additional bytes that are reserved for small chunks. */
-  #paddingBytes = 0;
+  #overheadBytes = 0;
   #waitingSinceMs = 0;
 
   constructor(budget: PeerMemoryBudget, peer: string) {
@@ -138,9 +137,8 @@ export class ReceivedBytes {
   onReceived(bytes: number, nowMs: number): boolean {
     if (this.#bytes === 0) this.#waitingSinceMs = nowMs;
     this.#bytes += bytes;
-    const paddingBytes = Math.max(0, chunkBytesMin - bytes);
-    this.#paddingBytes += paddingBytes;
-    return this.#budget.reserve(this.#peer, bytes + paddingBytes);
+    this.#overheadBytes += chunkOverheadBytes;
+    return this.#budget.reserve(this.#peer, bytes + chunkOverheadBytes);
   }
 
   /** `frameBytes` includes the prefix of the message. */
@@ -167,8 +165,8 @@ export class ReceivedBytes {
 
   #release(bytes: number): void {
     this.#bytes -= bytes;
-    this.#budget.release(this.#peer, bytes + this.#paddingBytes);
-    this.#paddingBytes = 0;
+    this.#budget.release(this.#peer, bytes + this.#overheadBytes);
+    this.#overheadBytes = 0;
   }
 }
 

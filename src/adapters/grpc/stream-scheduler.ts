@@ -16,6 +16,7 @@ import {
 import { ClientShares } from '../../base/client-shares.ts';
 import { networkOf } from '../../base/endpoint.ts';
 import { FairQueue } from '../../base/semaphore.ts';
+import { chunkOverheadBytes } from './flow-control.ts';
 
 export const callsPerTurnMax = 16;
 export const newConnectionsPerTurnMax = 2;
@@ -26,8 +27,6 @@ export const newConnectionsPerTurnMax = 2;
 const headerBytesMax = 16 * 1024;
 /** Memory that a stream needs in addition to its headers and its data. */
 const streamOverheadBytes = 4096;
-/** Memory that a header or a chunk of data needs in addition to its bytes. */
-const pieceOverheadBytes = 128;
 /** A reset takes about 0.1 ms, so thousands of resets in one iteration would block the event loop. */
 export const resetsPerTurnMax = 128;
 /**
@@ -39,6 +38,7 @@ export const refusedMax = { sameNetwork: 10_000, everyNetwork: 30_000 };
 interface Connection {
   readonly network: string;
   hasTakenAnswer: boolean;
+  oversizedCalls: number;
   waitingCalls: number;
   waitingBytes: number;
 }
@@ -60,15 +60,14 @@ export function scheduleStreamsFairly(http2Server: Http2Server, waitingBytesMax:
     stream.on('error', ignoreError);
     const headerBytes = rawHeaders.reduce((bytes, text) => bytes + text.length, 0);
     if (headerBytes > headerBytesMax) {
-      // With header compression, such a call needs only a few bytes. A reset of each call could block the event loop.
-      stream.session?.destroy();
+      turns.refuseOversized(stream);
       return;
     }
     removeUnusableHeaders(headers);
     turns.add({
       stream,
       begin: () => begins.forEach((begin) => void begin.call(http2Server, stream, headers, flags, rawHeaders)),
-      bytes: streamOverheadBytes + headerBytes + (rawHeaders.length / 2) * pieceOverheadBytes,
+      bytes: streamOverheadBytes + headerBytes + (rawHeaders.length / 2) * chunkOverheadBytes,
     });
   });
 }
@@ -127,11 +126,24 @@ class StreamScheduler {
     this.#makeRoom();
   }
 
+  /**
+   * With header compression, a call with oversized headers needs only a few bytes. Unlimited resets of such calls could
+   * block the event loop, so the scheduler closes the connection after some of them.
+   */
+  refuseOversized(stream: ServerHttp2Stream): void {
+    const { session } = stream;
+    if (session === undefined) return;
+    const connection = this.#connectionOf(session);
+    connection.oversizedCalls += 1;
+    if (connection.oversizedCalls > callsPerTurnMax) session.destroy();
+    else stream.close(constants.NGHTTP2_ENHANCE_YOUR_CALM);
+  }
+
   #connectionOf(session: Http2Session): Connection {
     let connection = this.#connections.get(session);
     if (connection === undefined) {
       const network = networkOf(session.socket.remoteAddress ?? '');
-      connection = { network, hasTakenAnswer: false, waitingCalls: 0, waitingBytes: 0 };
+      connection = { network, hasTakenAnswer: false, oversizedCalls: 0, waitingCalls: 0, waitingBytes: 0 };
       this.#connections.set(session, connection);
     }
     return connection;
@@ -187,7 +199,7 @@ class StreamScheduler {
     const push = stream.push.bind(stream);
     stream.push = (chunk: Uint8Array | null) => {
       if (arrived.begin !== undefined && chunk !== null) {
-        const bytes = chunk.length + pieceOverheadBytes;
+        const bytes = chunk.length + chunkOverheadBytes;
         arrived.bytes += bytes;
         this.#reserve(connection, bytes);
         this.#makeRoom();

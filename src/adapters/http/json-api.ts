@@ -28,7 +28,7 @@ import {
 import { statusOfError } from '../../wire/error-details.ts';
 import { NodeClock } from '../clock.ts';
 import {
-  chunkBytesMin,
+  chunkOverheadBytes,
   clientTooSlow,
   firstCreditBytes,
   ReceiveWindow,
@@ -407,7 +407,7 @@ class JsonStream implements AcceptedStream, Closable {
   #onData(chunk: Buffer): void {
     if (this.#isOver) return;
     this.#bodyBytes += chunk.length;
-    const bytes = Math.max(chunk.length, chunkBytesMin);
+    const bytes = chunk.length + chunkOverheadBytes;
     this.#reservedBytes += bytes;
     if (!this.#api.arriving.reserve(this.#address, bytes)) return this.close(tooManyBytes);
     if (this.#bodyBytes > bodyBytesMax) return this.close(tooLarge(this.#call.method));

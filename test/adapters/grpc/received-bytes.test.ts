@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ReceivedBytes } from '../../../src/adapters/grpc/flow-control.ts';
+import { chunkOverheadBytes, ReceivedBytes } from '../../../src/adapters/grpc/flow-control.ts';
 import { PeerMemoryBudget } from '../../../src/base/peer-budget.ts';
 import { InvariantError } from '../../../src/base/assert.ts';
 
@@ -37,9 +37,8 @@ test('received bytes count until their message is delivered', () => {
   expect(budget.bytes).toBe(1500);
   arrivals.onDelivered(1500, 0);
   expect(budget.bytes).toBe(0);
-  // A tiny chunk counts as 1 KiB.
   arrivals.onReceived(7, 0);
-  expect(budget.bytes).toBe(1024);
+  expect(budget.bytes).toBe(7 + chunkOverheadBytes);
   arrivals.close();
   expect(budget.bytes).toBe(0);
 });

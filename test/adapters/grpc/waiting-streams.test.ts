@@ -8,7 +8,7 @@ import { streamLimitsDefault } from '../../../src/ports/stream.ts';
 import { acceptUnary } from '../../../src/ports/unary.ts';
 import { conformanceNetworkOptions } from '../../conformance/stream-grpc-fixture.ts';
 
-const { NGHTTP2_REFUSED_STREAM } = constants;
+const { NGHTTP2_ENHANCE_YOUR_CALM, NGHTTP2_REFUSED_STREAM } = constants;
 const mebibyte = 1024 * 1024;
 
 /** Starts a listener that answers each complete request. Returns a function that opens a connection. */
@@ -64,12 +64,12 @@ test('1,000 calls at once with the longest token are answered', async () => {
   expect(await outcomesOf(await open(), { calls: 1000, tokenBytes: 12_000, messageBytes: 1000 })).toEqual(answered);
 });
 
-test('a call with more than 16 KiB of headers ends its connection', async () => {
-  const open = await listen(listenerLimitsDefault.listenerBytesMax);
-  const session = await open();
-  expect(await outcomesOf(session, { calls: 1, tokenBytes: 60_000 })).not.toEqual(answered);
+test('a call with more than 16 KiB of headers is reset, and many such calls end their connection', async () => {
+  const session = await (await listen(listenerLimitsDefault.listenerBytesMax))();
+  expect(await outcomesOf(session, { calls: 1, tokenBytes: 60_000 })).toEqual(new Set([NGHTTP2_ENHANCE_YOUR_CALM]));
+  expect(await outcomesOf(session, { calls: 1 })).toEqual(answered);
+  await outcomesOf(session, { calls: 20, tokenBytes: 20_000 });
   await expect.poll(() => session.destroyed).toBe(true);
-  expect(await outcomesOf(await open(), { calls: 1 })).toEqual(answered);
 });
 
 test.each([

@@ -372,7 +372,7 @@ test.each([
 test('a request in chunks of one byte reaches the memory limit early', async () => {
   const headers = 'host: localhost\r\ncontent-type: application/connect+json\r\ntransfer-encoding: chunked';
   const socket = connect(hostAndPort(listener.endpoint)).on('error', () => {});
-  socket.resume().write(`POST /odradek.v1.${read} HTTP/1.1\r\n${headers}\r\n\r\n${'1\r\nx\r\n'.repeat(20_000)}`);
+  socket.resume().write(`POST /odradek.v1.${read} HTTP/1.1\r\n${headers}\r\n\r\n${'1\r\nx\r\n'.repeat(140_000)}`);
   await expect.poll(() => closed, { timeout: 10_000 }).toMatchObject([{ name: 'resource-exhausted' }]);
   socket.destroy();
 });
