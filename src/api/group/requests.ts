@@ -69,7 +69,7 @@ export function checkTopics(
   context: RequestContext,
   image: MetadataImage,
   topics: readonly TopicSelector[],
-  operation: 'describe' | 'read' = 'read',
+  operation: 'describe' | 'read',
 ): Result<void, ApiProblem> {
   for (const { topicId, topic: name } of topics) {
     if (topicId !== undefined && image.topics.has(topicId)) {

@@ -113,7 +113,7 @@ export function groupService(options: GroupServiceContext): Service {
       LeaveGroup: forwarded(leaveMethod),
       CommitOffsets: checked(commitMethod, (context, image, { offsets, producer }) =>
         producer === undefined || mayForward(context.identity)
-          ? checkTopics(context, image, offsets)
+          ? checkTopics(context, image, offsets, 'read')
           : refused(producerFromClient),
       ),
       FetchOffsets: unaryMethod(fetchOffsetsMethod.request, fetchOffsetsMethod.reply, (context, request) =>
@@ -133,7 +133,7 @@ export function groupService(options: GroupServiceContext): Service {
         requestBytesMax,
       ),
       DeleteOffsets: checked(deleteOffsetsMethod, (context, image, { partitions }) =>
-        checkTopics(context, image, partitions),
+        checkTopics(context, image, partitions, 'read'),
       ),
       DeleteGroup: forwarded(deleteGroupMethod),
     },
@@ -381,7 +381,7 @@ async function resetOffsets(
   };
   const planned = await planReset(resetContext, request);
   if (!planned.ok) return planned;
-  const allowed = checkTopics(context, image.value, planned.value);
+  const allowed = checkTopics(context, image.value, planned.value, 'read');
   if (!allowed.ok) return allowed;
   const { group, force, validateOnly } = request;
   if (validateOnly) {

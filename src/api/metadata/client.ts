@@ -121,8 +121,9 @@ export class MetadataClient {
     if (consistency === 'linearizable' || isUserAhead) {
       const current = await quorum.value.currentRevision(replyWaitMs(deadlineAtMs, this.#clock));
       if (!current.ok) return refused(refusalProblem(current.problem));
-      if (current.value >= wanted) wanted = current.value;
-      else if (isUserAhead) return refused(revisionProblem({ type: 'behind', revision: current.value }, wanted));
+      if (isUserAhead && current.value < wanted)
+        return refused(revisionProblem({ type: 'behind', revision: current.value }, wanted));
+      if (consistency === 'linearizable' && current.value > wanted) wanted = current.value;
     }
     const image = await quorum.value.waitUntilRevision(wanted, replyWaitMs(deadlineAtMs, this.#clock));
     return image.ok ? ok(visibleTo(identity, image.value)) : refused(revisionProblem(image.problem, wanted));

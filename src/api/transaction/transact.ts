@@ -97,7 +97,7 @@ function findAccessProblem(
     checkAccess(context, image, { operation: 'write', resource: 'transactional-id', name: transactionalId }),
     ...offsets.flatMap((commit) => [
       checkAccess(context, image, { operation: 'read', resource: 'group', name: commit.group }),
-      checkTopics(context, image, commit.offsets),
+      checkTopics(context, image, commit.offsets, 'read'),
     ]),
   ];
   for (const check of checks) if (!check.ok) return check.problem;
