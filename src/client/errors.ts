@@ -101,9 +101,9 @@ export function describeValue(value: unknown): string {
  * connection, but require TLS or not speak HTTP/2. In both cases, the gRPC library reports only a failed connection or
  * a protocol error.
  */
-export function wrongPortHint(reason: string, tlsHint = 'or the node may require TLS'): string {
+export function wrongPortHint(reason: string, tlsHint = 'if the port is correct, the node may require TLS'): string {
   return /^Failed to connect|Protocol error/.test(reason)
-    ? `this port may be for Kafka clients, such as 9092, or for browsers, such as 7291; use the API port of the node, such as 7091; ${tlsHint}`
+    ? `this may be a Kafka port (such as 9092) or a web port (such as 7291); use the API port of the node (such as 7091); ${tlsHint}`
     : '';
 }
 

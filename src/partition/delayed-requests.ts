@@ -39,7 +39,7 @@ export class TickTimer {
   }
 
   /**
-   * Returns the time at which the timer needs a tick. After `start()`, the timer needs a tick soon to get its start
+   * Returns the time at which the core needs its next tick. After `start()`, the timer needs a tick to get its start
    * time. It does not request an immediate tick, because each message would then cause an extra tick. `nowMs` is the
    * time of the last tick. After a period without ticks, the result can therefore be in the past.
    */

@@ -63,7 +63,7 @@ test('a port without gRPC gets a hint that names the Kafka port first, and TLS o
   const options = readCommonOptions({ output: 'table', brokers: 'localhost:9092' });
   const error = new OdradekError({ code: 'cannot-connect', message: '', facts: { reason: 'Protocol error' } });
   const { hint = '' } = failureOf(error, options);
-  expect(hint).toMatch(/^this port may be for Kafka clients/);
+  expect(hint).toMatch(/^this may be a Kafka port/);
   expect(hint.match(/TLS/g)).toHaveLength(1);
 });
 

@@ -55,7 +55,7 @@ test('a failed HTTP/2 connection leads to the API port', () => {
   // The HTTP port of a node causes a protocol error.
   for (const reason of ['Failed to connect before the deadline', 'Protocol error'])
     expect(errorOfStatus(statusOf('unavailable', reason), read).message).toContain(
-      '; this port may be for Kafka clients, such as 9092, or for browsers, such as 7291; use the API port of the node, such as 7091; or the node may require TLS',
+      '; this may be a Kafka port (such as 9092) or a web port (such as 7291); use the API port of the node (such as 7091); if the port is correct, the node may require TLS',
     );
   expect(errorOfStatus(statusOf('unavailable', 'connect ECONNREFUSED'), read).message).not.toContain('port');
 });

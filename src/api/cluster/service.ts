@@ -76,10 +76,9 @@ export function clusterService(options: ClusterServiceOptions): Service {
           revision,
         });
       }),
-      /** `GetHealth` reads the metadata of this node, so it works without a quorum. */
+      /** `GetHealth` works without a quorum. Without a leader, the revision cannot change, so the wait ends early. */
       GetHealth: unaryMethod(getHealthRequestCodec, getHealthResponseCodec, async (context, request) => {
         const { revisionMin, maxWaitMs = 0 } = request;
-        // Without a leader, the revision cannot change. The wait ends in that case, so that the client learns of it.
         const wait = { waitMs: maxWaitMs, endsEarly: () => !hasLeader(describeQuorum()) };
         if (revisionMin !== undefined) await metadata.waitForRevision(context, revisionMin, wait);
         const quorum = describeQuorum();

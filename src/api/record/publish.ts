@@ -249,8 +249,8 @@ function responseOf(
         : { partition, problem: problemAt(topic, partition, outcome.problem), offset: undefined };
   }
   const problems = records.flatMap(({ problem }) => problem ?? []);
-  // If no batch succeeded, the whole request fails, and the error `outcome-unknown` takes precedence. With any other
-  // error, the client would assume that no record was written.
+  // If no batch succeeded, the whole request fails. If any batch has the error `outcome-unknown`, the request returns
+  // this error. With any other error, the client would assume that no record was written.
   const problem = problems.find(({ error }) => error === 'outcome-unknown') ?? problems[0];
   return problem !== undefined && problems.length === records.length ? refused(problem) : ok(records);
 }

@@ -59,7 +59,7 @@ export class SimulatedLink {
     return this.#isCut;
   }
 
-  /** Number of the current cut of this link; the first cut has the number 1. Returns 0 while the link is not cut. */
+  /** While the link is cut, returns how many times it has been cut, including this time. Otherwise, returns 0. */
   get cutNumber(): number {
     return this.#isCut ? this.#cutsSoFar : 0;
   }
