@@ -194,7 +194,7 @@ interface MergeOptions {
 }
 
 /**
- * Sorts messages by time. If a partition is only partly loaded, the list ends at the last loaded message of that
+ * Sorts messages by time. If a partition is only partly loaded, the merged list ends at the last loaded message of that
  * partition. The list also omits later messages of the other partitions, to avoid gaps.
  */
 export function mergePartitions(messages: readonly Message[], { countEach, isNewest }: MergeOptions): MergedMessages {

@@ -310,7 +310,7 @@ function partitionFindings(image: MetadataImage): HealthFinding[] {
     {
       code: 'PARTITION_UNDER_MIN_ISR',
       severity: 'critical',
-      summary: `${of(found.tooFewWithData.length, 'partition')} cannot be written with acks=all, because disks were replaced and fewer replicas than min.insync.replicas have data`,
+      summary: `${of(found.tooFewWithData.length, 'partition')} cannot be written with acks=all, because disks were replaced and the number of replicas with data is below min.insync.replicas`,
       remedy:
         'if an old data folder still exists, start its broker with this folder. ' +
         'Otherwise lower min.insync.replicas of the topic to the number of replicas that have data',

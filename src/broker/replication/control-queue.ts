@@ -1,8 +1,8 @@
 /**
  * Sends control messages of replicas to one other broker. If the queue is full, it drops new messages, because replicas
  * repeat lost messages. Sometimes only one of the two brokers notices that a connection was lost. The queue therefore
- * reports each lost connection to the other broker, and repeats the report until it arrives. No other message is sent
- * before this report.
+ * tells the other broker each time a connection is lost. It repeats this report until the report arrives. No other
+ * message is sent before this report.
  */
 import { oncePerTurn } from '../../base/once-per-turn.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';

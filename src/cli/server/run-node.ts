@@ -133,7 +133,9 @@ interface RealNodeOptions {
 
 type EmitInfo = (sentence: string, facts: Readonly<Record<string, unknown>>) => void;
 
-/** Runs a node until `whileServing` has stopped it. The promise rejects if a component of the node fails. */
+/**
+ * Runs a node until the callback `whileServing` stops the node. The promise rejects if a component of the node fails.
+ */
 export async function openRealNode(options: RealNodeOptions): Promise<void> {
   const { config, terminal, asPretty, logLevel } = options;
   terminal.ignoreOutputErrors();
