@@ -70,10 +70,12 @@ class MetadataRecordSender implements ResponseSender {
     if (this.#remaining === 0 || (isAtEnd && !request.follow)) return this.#call.finish();
     if (isAtEnd) return;
     this.#isReading = true;
-    this.#sendNext().then(() => {
-      this.#isReading = false;
-      this.onRoom();
-    }, onFault);
+    this.#sendNext()
+      .then(() => {
+        this.#isReading = false;
+        this.onRoom();
+      })
+      .catch(onFault);
   }
 
   onEnd(): void {

@@ -192,15 +192,17 @@ class RecordStream implements ResponseSender, OpenStream {
 
   begin(): void {
     const { context, onFault } = this.#call;
-    findReadRanges(this.#options, context, this.#query.request).then((ranges) => {
-      this.#isBusy = false;
-      if (!ranges.ok) return this.refuse(ranges.problem);
-      this.#ranges = ranges.value;
-      this.#firstOffsets = sumOf(ranges.value, ({ next }) => next);
-      this.#rangesOpen = ranges.value.length;
-      for (const range of ranges.value) this.#continue(range, true);
-      this.onRoom();
-    }, onFault);
+    findReadRanges(this.#options, context, this.#query.request)
+      .then((ranges) => {
+        this.#isBusy = false;
+        if (!ranges.ok) return this.refuse(ranges.problem);
+        this.#ranges = ranges.value;
+        this.#firstOffsets = sumOf(ranges.value, ({ next }) => next);
+        this.#rangesOpen = ranges.value.length;
+        for (const range of ranges.value) this.#continue(range, true);
+        this.onRoom();
+      })
+      .catch(onFault);
   }
 
   onRoom(): void {
@@ -264,10 +266,13 @@ class RecordStream implements ResponseSender, OpenStream {
       if (this.#call.isOpen) this.#send(pending);
       return matches !== undefined || pending.pages.reachedDecompressionLimit;
     };
-    limiter.run(context.peer, send).then(() => {
-      this.#isBusy = false;
-      this.onRoom();
-    }, onFault);
+    limiter
+      .run(context.peer, send)
+      .then(() => {
+        this.#isBusy = false;
+        this.onRoom();
+      })
+      .catch(onFault);
   }
 
   #continue(range: PartitionReadRange, hasMore: boolean): void {
@@ -300,12 +305,14 @@ class RecordStream implements ResponseSender, OpenStream {
 
   /** Waits for new records without keeping them, so that a waiting partition needs little memory. */
   #wait(range: PartitionReadRange): void {
-    this.#fetch(range, followWaitMs, 1).then((read) => {
-      if (!this.#call.isOpen) return;
-      // If the wait for new records fails, the next read of the partition handles the error.
-      this.#continue(range, !read.ok || read.value.ownedBatches.length > 0);
-      this.onRoom();
-    }, this.#call.onFault);
+    this.#fetch(range, followWaitMs, 1)
+      .then((read) => {
+        if (!this.#call.isOpen) return;
+        // If the wait for new records fails, the next read of the partition handles the error.
+        this.#continue(range, !read.ok || read.value.ownedBatches.length > 0);
+        this.onRoom();
+      })
+      .catch(this.#call.onFault);
   }
 
   async #onProblem(range: PartitionReadRange, problem: ApiProblem): Promise<void> {

@@ -123,12 +123,15 @@ function findText(borrowedBytes: Uint8Array): string | undefined {
 
 /** Returns the JSON value, or the reason why the text cannot be returned as JSON. */
 function findJson(text: string): { readonly json: JsonValue } | string {
-  let json: JsonValue;
   try {
-    json = JSON.parse(text) as JsonValue;
-  } catch {
-    return 'the value is not JSON';
+    return checkJson(text, JSON.parse(text) as JsonValue);
+  } catch (error) {
+    // A string of many megabytes overflows the stack of a regular expression.
+    return error instanceof RangeError ? 'the value is JSON with a string that is too long' : 'the value is not JSON';
   }
+}
+
+function checkJson(text: string, json: JsonValue): { readonly json: JsonValue } | string {
   // The depth is checked first, because `JSON.stringify` would overflow the stack on a deeply nested value.
   if (depthOf(text) > jsonDepthMax) return `the value is JSON with more than ${jsonDepthMax} nested levels`;
   if (halfCharacter.test(JSON.stringify(json)))

@@ -78,6 +78,14 @@ test('a value with thousands of nested levels is returned as text instead of JSO
   expect(reply?.records[0]?.notRendered).toEqual([expect.stringContaining('more than 30 nested levels')]);
 });
 
+test('a JSON string of many megabytes causes no error', () => {
+  const value = `"${'a'.repeat(12 * 1024 * 1024)}"`;
+  const encoder = new BatchEncoder({ batchBytesTarget: mebibyte, batchBytesMax: 16 * mebibyte, codec: 'none' });
+  encoder.append({ key: null, value, timestampMs: 1 });
+  const [reply] = allOf(pagesOf([encoder.finishOwned({})], { rendering: 'json', responseBytesMax: 32 * mebibyte }));
+  expect(reply?.records).toHaveLength(1);
+});
+
 test('a record with very many empty headers is skipped before a search reads its headers', () => {
   const headers = Array.from({ length: 10_001 }, () => ({ name: '', value: null }));
   const batch = batchOf([{ key: null, value: null, headers, timestampMs: 1 }], {}, 'zstd');
