@@ -50,6 +50,8 @@ const handshakeMsMax = 10_000;
 const connectionIdleMsMax = 60_000;
 /** A client must read a page or a file within this time. */
 const pageMsMax = 60_000;
+const sliceBytes = 2048;
+const unreadChunksMax = 1024;
 const sweepMs = 1_000;
 /**
  * The node can respond before it has received the complete request. In that case, the client must send the rest within
@@ -65,7 +67,7 @@ export class HttpListener {
    * would not count for the limit of `#serveInTurn`.
    */
   readonly #server = createServer({ keepAliveTimeout: connectionIdleMsMax, requireHostHeader: false })
-    .on('request', (request, response) => this.#serveInTurn(request, response))
+    .on('request', (request, response) => this.#serveInTurn(limitUnreadChunks(request), response))
     .on('checkExpectation', (request) => request.socket.destroy());
   readonly #connections: ClientConnections;
   /** Accepts the TLS connections. The acceptor is undefined on loopback addresses and on nodes without certificates. */
@@ -82,7 +84,10 @@ export class HttpListener {
     this.#console =
       consoleFolder &&
       new ConsoleFiles(consoleFolder, { 'read-only-reason': api?.readOnlyReason, 'command-name': commandName });
-    const onReady = (socket: Socket): void => void this.#server.emit('connection', socket);
+    const onReady = (socket: Socket): void => {
+      this.#server.emit('connection', socket);
+      parseInSlices(socket);
+    };
     this.#tls =
       security === undefined || isLoopback(hostAndPort(endpoint))
         ? undefined
@@ -236,6 +241,34 @@ export class HttpListener {
     const names = [...consolePage, ...Object.keys(this.#options.pages)].join(', ');
     return { status: 404, contentType: 'text/plain', text: `${why}; available: ${names}\n` };
   }
+}
+
+/**
+ * The parser of Node.js always finishes the data of one read, even after its connection was closed. One read can contain
+ * thousands of pipelined requests. This function therefore passes the data to the parser in slices.
+ */
+function parseInSlices(socket: Socket): void {
+  const parsers = socket.listeners('data');
+  socket.removeAllListeners('data');
+  socket.on('data', (chunk: Buffer) => {
+    for (let at = 0; at < chunk.length && !socket.destroyed; at += sliceBytes) {
+      if (socket.isPaused()) return socket.unshift(chunk.subarray(at));
+      for (const parse of parsers) parse.call(socket, chunk.subarray(at, at + sliceBytes));
+    }
+    return undefined;
+  });
+}
+
+/** Until a handler reads the body, Node.js stores each chunk as an object, and counts only the bytes of the chunks. */
+function limitUnreadChunks(request: IncomingMessage): IncomingMessage {
+  let unreadChunks = 0;
+  const push = request.push.bind(request);
+  request.push = (chunk: Uint8Array | null) => {
+    if (request.readableFlowing !== true) unreadChunks += 1;
+    if (unreadChunks > unreadChunksMax) request.socket.destroy();
+    return push(chunk);
+  };
+  return request;
 }
 
 function sendPage(request: IncomingMessage, response: ServerResponse, { status, contentType, text }: HttpPage): void {

@@ -1,7 +1,8 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { apiDescriptorSet } from '../../../src/adapters/api-descriptor-set.ts';
 import { ReplyConverter, type HttpApi } from '../../../src/adapters/http/json-api.ts';
 import { ApiDescriptors, isReadOnly } from '../../../src/adapters/http/json-methods.ts';
@@ -369,12 +370,35 @@ test.each([
   expect(Buffer.concat(responses).toString()).not.toMatch(/HTTP\/1.1 (?:400|417)/);
 });
 
+const chunkedHeaders = 'host: localhost\r\ncontent-type: application/connect+json\r\ntransfer-encoding: chunked';
+const oneByteChunk = '1\r\nx\r\n';
+
 test('a request in chunks of one byte reaches the memory limit early', async () => {
-  const headers = 'host: localhost\r\ncontent-type: application/connect+json\r\ntransfer-encoding: chunked';
   const socket = connect(hostAndPort(listener.endpoint)).on('error', () => {});
-  socket.resume().write(`POST /odradek.v1.${read} HTTP/1.1\r\n${headers}\r\n\r\n${'1\r\nx\r\n'.repeat(140_000)}`);
-  await expect.poll(() => closed, { timeout: 10_000 }).toMatchObject([{ name: 'resource-exhausted' }]);
+  socket.resume().write(`POST /odradek.v1.${read} HTTP/1.1\r\n${chunkedHeaders}\r\n\r\n`);
+  await expect.poll(() => acceptedReads).toBe(1);
+  socket.write(oneByteChunk.repeat(140_000));
+  await expect.poll(() => closed).toMatchObject([{ name: 'resource-exhausted' }]);
   socket.destroy();
+});
+
+test('the node closes a connection whose waiting request has thousands of tiny chunks', async () => {
+  onRead = () => {};
+  const socket = pipelineReads(1);
+  socket.write(`GET / HTTP/1.1\r\n${chunkedHeaders}\r\n\r\n${oneByteChunk.repeat(2_000)}`);
+  await expect.poll(() => socket.destroyed).toBe(true);
+});
+
+test('the node stops parsing pipelined requests when it closes their connection', async () => {
+  let parsed = 0;
+  const count = (): void => void (parsed += 1);
+  subscribe('http.server.request.start', count);
+  onTestFinished(() => void unsubscribe('http.server.request.start', count));
+  const socket = connect(hostAndPort(listener.endpoint)).on('error', () => {});
+  socket.resume().write('GET / HTTP/1.1\r\n\r\n'.repeat(900));
+  await expect.poll(() => socket.destroyed).toBe(true);
+  expect(parsed).toBeGreaterThan(2);
+  expect(parsed).toBeLessThan(200);
 });
 
 test('the node does not search for a similar method name for an anonymous client', async () => {
