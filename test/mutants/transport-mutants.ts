@@ -253,6 +253,7 @@ const tests = [
   'test/broker/replication/check-push.test.ts',
   'test/broker/replication/recent-batches.test.ts',
   'test/broker/replication/io-cost.test.ts',
+  'test/broker/replication/throttle.test.ts',
   'test/wire/internal/replication.test.ts',
 ];
 
