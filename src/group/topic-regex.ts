@@ -40,11 +40,17 @@ const nestingMax = 100;
 /** Maximum number in a repetition such as `a{99}`. RE2 has the same limit. */
 const repetitionsMax = 1_000;
 const knownPositionsMax = 1_000;
-/**
- * The work limit of one `TopicRegex`: it can visit `atStart` states, and `perCharacter` more for each character of a
- * name. A list of a hundred parts such as `.*orders.*` stays below the limit for any names.
- */
-const visitsMax = { atStart: 500_000, perCharacter: 1_000 };
+
+/** One `TopicRegex` can visit `atStart` states, and `perCharacter` more for each character of a name. */
+interface WorkLimit {
+  readonly atStart: number;
+  readonly perCharacter: number;
+}
+
+/** A list of a hundred parts such as `.*orders.*` stays below this limit for any names, so no topic is lost. */
+const subscriptionLimit: WorkLimit = { atStart: 500_000, perCharacter: 1_000 };
+/** For requests that can fail with an error, and whose names the client may have chosen. */
+export const requestLimit: WorkLimit = { atStart: 500_000, perCharacter: 0 };
 
 const isWord = (character: string): boolean => /^\w$/.test(character);
 const isWordBoundary: PositionTest = (before, after) => isWord(before) !== isWord(after);
@@ -259,16 +265,19 @@ export class TopicRegex {
    * a cached position.
    */
   readonly #known = new Map<string, Position>();
-  #visitsLeft = visitsMax.atStart;
+  readonly #visitsPerCharacter: number;
+  #visitsLeft: number;
 
-  private constructor(start: State) {
+  private constructor(start: State, { atStart, perCharacter }: WorkLimit) {
+    this.#visitsLeft = atStart;
+    this.#visitsPerCharacter = perCharacter;
     this.#start = { states: [start], before: '', next: new Map() };
   }
 
   /** If the expression is invalid, the returned text completes the sentence "The regular expression …". */
-  static parse(source: string): Result<TopicRegex, string> {
+  static parse(source: string, limit = subscriptionLimit): Result<TopicRegex, string> {
     try {
-      return ok(new TopicRegex(new Parser(source).parse()));
+      return ok(new TopicRegex(new Parser(source).parse(), limit));
     } catch (problem) {
       if (problem instanceof SyntaxProblem) return refused(problem.message);
       throw problem;
@@ -284,7 +293,7 @@ export class TopicRegex {
     let position = this.#start;
     for (const character of name) {
       if (this.isExhausted) return false;
-      this.#visitsLeft += visitsMax.perCharacter;
+      this.#visitsLeft += this.#visitsPerCharacter;
       position = position.next.get(character) ?? this.#read(position, character);
     }
     position.isMatch ??= this.#reachableStates(position, '').some(({ type }) => type === 'end');

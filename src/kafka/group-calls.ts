@@ -153,7 +153,7 @@ export async function callGroup<Type extends GroupAnswer['type']>(
   if (!broker.ok) return broker;
   const command = makeCommand(id.value, broker.value);
   if (group === '' && !commandsWithoutId.has(command.type)) return refused(invalidGroupId);
-  const access = { operation: operations[command.type], resource: 'group', name: group } as const;
+  const access = { operation: operations[command.type], resource: 'group', name: id.value } as const;
   const allowed = checkAccess(call.context, broker.value.image, access);
   if (!allowed.ok) return refused({ code: kafkaErrorCode(allowed.problem.error), refusal: undefined });
   const request = () => requestGroup(broker.value, id.value, command, call.context.cancelled);

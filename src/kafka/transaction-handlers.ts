@@ -15,7 +15,7 @@ import { coordinatorPartitions, findTransactionCoordinator } from '../broker/coo
 import type { TransactionOutcomes } from '../broker/transaction/coordinators.ts';
 import type { Access } from '../metadata/access.ts';
 import { hasMetadataLevel, transactionsLevel } from '../metadata/features.ts';
-import { TopicRegex } from '../group/topic-regex.ts';
+import { requestLimit, TopicRegex } from '../group/topic-regex.ts';
 import { findTopicByName, isInternalTopic, transactionsTopic, type MetadataImage } from '../metadata/image.ts';
 import { delay } from '../ports/clock.ts';
 import type {
@@ -353,7 +353,7 @@ async function listTransactions(
   { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }: RequestOf<typeof listTransactionsApi>,
 ): Promise<ResponseOf<typeof listTransactionsApi>> {
   // As in Kafka, an empty pattern selects all transactions.
-  const pattern = TopicRegex.parse(transactionalIdPattern || '.*');
+  const pattern = TopicRegex.parse(transactionalIdPattern || '.*', requestLimit);
   const broker = findBroker(call);
   const names = new Set(Object.values(phaseNames));
   const unknownStateFilters = stateFilters.filter((state) => !names.has(state));

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { TopicRegex } from '../../src/group/topic-regex.ts';
+import { requestLimit, TopicRegex } from '../../src/group/topic-regex.ts';
 import * as fc from '../properties.ts';
 
 function matches(source: string, name: string): boolean {
@@ -115,4 +115,11 @@ test('a list of a hundred words with wildcards stays below the work limit', () =
   );
   const parsed = TopicRegex.parse(words.map((word) => `.*${word}.*`).join('|'));
   expect(names.filter((name) => parsed.ok && parsed.value.matches(name))).toEqual(names);
+});
+
+test('long names do not raise the work limit of a request', () => {
+  const parsed = TopicRegex.parse('.*a.{900}c', requestLimit);
+  const name = Array.from({ length: 1_000 }, (_, at) => 'ab'[((at * at) % 1_009) % 2]).join('');
+  for (let at = 0; at < 5 && parsed.ok; at += 1) parsed.value.matches(name.slice(at));
+  expect(parsed).toMatchObject({ value: { isExhausted: true } });
 });
