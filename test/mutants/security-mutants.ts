@@ -1040,4 +1040,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/adapters/grpc/tls.test.ts'],
     breaks: /does not decode a certificate/,
   },
+  {
+    id: 'SEC174',
+    bug: 'a negative base offset in a batch for a compacted topic ends the broker',
+    file: 'src/api/log/requests.ts',
+    find: 'header.assign({ baseOffset: offset(0), leaderEpoch: leaderEpoch(0) });',
+    replace: '',
+    tests: ['test/node/extreme-batches.test.ts'],
+    breaks: /extreme header fields/,
+  },
 ];

@@ -3,7 +3,7 @@
  */
 import { producerId, type BrokerId, type TopicId } from '../../base/ids.ts';
 import type { PeerMemoryBudget } from '../../base/peer-budget.ts';
-import type { Offset } from '../../base/positions.ts';
+import { leaderEpoch, offset, type Offset } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import type { IsolationLevel } from '../../base/transactions.ts';
 import type { GroupCoordinators } from '../../broker/coordinator/groups.ts';
@@ -388,6 +388,9 @@ function findKeyProblem(header: BatchHeader, decompression: { remainingBytes: nu
   const bytesMax = decompressedBytesMax(header.sizeBytes);
   if (remainingBytes <= 0) return tooManyDecompressedBytes;
   const freeBytes = Math.min(remainingBytes, bytesMax);
+  // The check computes the offsets of the records, and the client can send any base offset. The leader overwrites both
+  // fields later, and the checksum does not cover them.
+  header.assign({ baseOffset: offset(0), leaderEpoch: leaderEpoch(0) });
   const keyed = checkKeyedRecords(header, { freeBytes, ratioMax: 1, bytesMax: freeBytes });
   // If a batch is invalid, the number of its decompressed bytes is unknown. The function assumes that the batch has
   // used the whole limit.
