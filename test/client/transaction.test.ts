@@ -102,6 +102,26 @@ test('a failed transaction writes nothing, and the consumer reads its records ag
   expect(await committed('workers')).toBe(2);
 });
 
+test('T1: if a transaction fails while its partition is revoked, the group does not skip its records', async () => {
+  await write('jobs', orders);
+  const options = { group: 'runners', topics: ['jobs'] };
+  await using first = client.consumer(options);
+  const batches = first.batches({ recordsMax: orders.length, waitMs: 30_000 });
+  const { value: jobs = [] } = await batches.next();
+  expect(jobs).toHaveLength(orders.length);
+  await using second = client.consumer(options);
+  // The first member keeps its revoked partition, because it has not finished the records.
+  expect(await second.next({ timeoutMs: 1_500 })).toBeUndefined();
+  const failed = client.transaction((transaction) => {
+    transaction.commit(first, jobs);
+    throw new Error('the program fails');
+  });
+  await expect(failed).rejects.toThrow('the program fails');
+  void batches.next();
+  expect(await second.next({ timeoutMs: 10_000 })).toMatchObject({ offset: 0 });
+  expect(await committed('runners')).toBe(0);
+});
+
 test('a transaction without a valid offset commit writes no records', async () => {
   await write('parcels', ['a']);
   await client.admin().topics.create('labels');

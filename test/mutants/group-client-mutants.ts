@@ -48,4 +48,13 @@ export const groupClientMutants: readonly Mutant[] = [
     tests: ['test/client/consumer/rebalance.test.ts'],
     breaks: /takes no partitions from an old response/,
   },
+  {
+    id: 'GC05',
+    bug: 'a revocation commits the offsets of a failed transaction',
+    file: 'src/client/consumer/group.ts',
+    find: ' || this.#membership.isLeaving(place)',
+    replace: '',
+    tests: ['test/client/transaction.test.ts'],
+    breaks: /fails while its partition is revoked/,
+  },
 ];

@@ -319,7 +319,8 @@ export class GroupAssignment implements Assignment {
   }
 
   restart(places: readonly TopicPartition[], settled: Promise<void>): void {
-    const removed = places.filter((place) => this.#membership.isOwned(place));
+    // A revoked partition is removed too. Otherwise, the revocation would commit the records of the failed transaction.
+    const removed = places.filter((place) => this.#membership.isOwned(place) || this.#membership.isLeaving(place));
     if (removed.length === 0) return;
     this.#onChange({ added: [], removed });
     this.#group.callbacks.onLost?.(removed.map(nameOf));
