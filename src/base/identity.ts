@@ -49,7 +49,7 @@ export function parseIdentityUri(uri: string): Identity | undefined {
 }
 
 /** Matches the names that `revocationName` returns. */
-export const revocationNamePattern = /^(?:(?:admin|client)\/[\w.@-]{1,64}|node\/\d{1,10})$/;
+export const revocationNamePattern = /^(?:(?:admin|client)\/[\w.@-]{1,64}|node\/(?:0|[1-9]\d{0,9}))$/;
 
 /** Returns the name of an identity in the list of revoked certificates, such as `admin/alice` or `node/3`. */
 export function revocationName(identity: Identity): string | undefined {

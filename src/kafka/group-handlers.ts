@@ -3,6 +3,7 @@
  */
 import { ensureGroupsTopic } from '../api/group/coordinator-topics.ts';
 import { checkSubscription } from '../api/group/requests.ts';
+import { canDescribeTopic } from '../api/server/access.ts';
 import { hostOfCaller } from '../api/server/request-context.ts';
 import { errorCodes } from '../base/errors.ts';
 import { groupEpoch, memberId, parseGroupId, type MemberId, type TopicId } from '../base/ids.ts';
@@ -323,10 +324,10 @@ async function consumerHeartbeat(
     // learns this only at its next heartbeat. To keep this delay short, a config limits the heartbeat interval.
     heartbeatIntervalMs: Math.min(heartbeatMs, durationOf(image, 'group.consumer.heartbeat.interval.ms', group)),
     assignment: {
-      topicPartitions: Array.from(assigned, ([topicId, partitions]) => ({
-        topicId,
-        partitions: [...partitions.keys()],
-      })),
+      // The assignment is filtered, because a client can send the id of another member.
+      topicPartitions: [...assigned]
+        .filter(([topicId]) => !isHidden(call, topicId))
+        .map(([topicId, partitions]) => ({ topicId, partitions: [...partitions.keys()] })),
     },
   };
 }
@@ -367,4 +368,13 @@ async function subscriptionOf(
     sessionMs,
     revocationMs: Math.min(Math.max(1, revocationMs), groupLimits.revocationMsMax),
   };
+}
+
+/** Uses the newest metadata, because the coordinator may have assigned a topic that was created during the request. */
+function isHidden(call: KafkaCall, topicId: TopicId): boolean {
+  const broker = call.log.find();
+  if (!broker.ok) return false;
+  const { image } = broker.value;
+  const name = image.topics.get(topicId)?.name;
+  return name !== undefined && !canDescribeTopic(call.context.identity, image, name);
 }

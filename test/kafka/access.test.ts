@@ -680,6 +680,12 @@ test('the changes of a request stop when its connection ends', async () => {
   expect((await callAs(admin, 'TopicService/GetTopic', { name: 'late-199' })).status).toBe('not-found');
 });
 
+test('a topic with megabytes of configs is rejected before the command is sent', async () => {
+  const configs = Array.from({ length: 100 }, (_, at) => ({ name: String(at).padEnd(15_000, 'x'), value: '1' }));
+  const topics = [{ name: 'bulky', numPartitions: 1, replicationFactor: 1, configs }];
+  expect(JSON.stringify(await ask(admin, 'CreateTopics', 7, { topics }))).toContain('send fewer configs');
+});
+
 test('a change of an internal topic also needs the permission for the cluster', async () => {
   await callAs(admin, 'GroupService/FindCoordinator', { groups: ['billing'] });
   const request = { name: '__groups', setConfigs: { 'retention.ms': '1000' }, validateOnly: true };
@@ -772,6 +778,11 @@ describe('a topic that the client cannot describe', () => {
     watch.stream.reset();
   });
 
+  test('a commit with the id of the topic and the name of another topic fails', async () => {
+    const commit = { group: 'source', offsets: [{ topic: 'orders', topicId: hiddenId, offset: 1 }] };
+    expect((await callAs(admin, 'GroupService/CommitOffsets', commit)).status).toBe('not-found');
+  });
+
   test('DescribeProducers returns the same error as for a missing topic', async () => {
     const topics = [hidden, 'missing'].map((name) => ({ name, partitionIndexes: [0] }));
     expect(errorCodesIn(await ask(alice, 'DescribeProducers', 0, { topics }))).toEqual([29, 29]);
@@ -798,6 +809,16 @@ describe('a topic that the client cannot describe', () => {
     await expectHidden((identity) => ask(identity, 'ConsumerGroupDescribe', 1, { groupIds: ['readers'] }));
     const beat = await ask(alice, 'ConsumerGroupHeartbeat', 1, { ...member, memberEpoch, subscribedTopicNames: null });
     expect(JSON.stringify(beat)).not.toContain(hidden);
+    const unchanged = {
+      subscribedTopicNames: null,
+      subscribedTopicRegex: null,
+      rebalanceTimeoutMs: -1,
+      rackId: null,
+      serverAssignor: null,
+      instanceId: null,
+    };
+    const plainBeat = await ask(alice, 'ConsumerGroupHeartbeat', 1, { ...member, memberEpoch, ...unchanged });
+    expect(plainBeat).toMatchObject({ errorCode: 0, assignment: { topicPartitions: [] } });
     await expectHidden((identity) =>
       callAs(identity, 'GroupService/GroupHeartbeat', { group: 'readers', memberId: 'm1', memberEpoch }),
     );

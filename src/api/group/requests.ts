@@ -237,7 +237,11 @@ function isOfType<Type extends GroupAnswer['type']>(
 
 export function findTopicId(image: MetadataImage, { topicId, topic }: TopicSelector): Result<TopicId, ApiProblem> {
   const found = topicId ?? image.topicIdsByName.get(topic);
-  return found === undefined ? refused(unknownTopic({ by: 'name', name: topic, topicId: undefined })) : ok(found);
+  // If the called node did not know the id yet, it has checked the ACLs only for the name.
+  const nameOfId = topic === '' || topicId === undefined ? undefined : image.topics.get(topicId)?.name;
+  return found === undefined || (nameOfId ?? topic) !== topic
+    ? refused(unknownTopic({ by: 'name', name: topic, topicId: undefined }))
+    : ok(found);
 }
 
 export function findOffsets(

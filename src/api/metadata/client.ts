@@ -54,6 +54,17 @@ function findScopeProblem(image: MetadataImage, command: MetadataCommand): ApiPr
   return findLevelProblem(image, groupConfigsLevel, 'a config of a group');
 }
 
+const configsLengthMax = 1024 * 1024;
+
+/** A command above the message size would end the stream that all commands of this node share. */
+function findSizeProblem(command: MetadataCommand): ApiProblem | undefined {
+  const configs = 'configs' in command ? command.configs : [];
+  const length = configs.reduce((sum, { name, value = '' }) => sum + name.length + value.length, 0);
+  if (length <= configsLengthMax) return undefined;
+  const message = `the configs have ${length} characters, and the maximum is ${configsLengthMax}; send fewer configs`;
+  return { error: 'invalid-config', message };
+}
+
 const brokerStartMsMax = 2_000;
 
 interface MetadataClientOptions {
@@ -163,7 +174,8 @@ export class MetadataClient {
     const image = known.value;
     const allowed = checkCommand(context, image, command);
     if (!allowed.ok) return allowed;
-    const problem = findInternalTopicProblem(image, command) ?? findScopeProblem(image, command);
+    const problem =
+      findInternalTopicProblem(image, command) ?? findScopeProblem(image, command) ?? findSizeProblem(command);
     if (problem !== undefined) return refused(problem);
     const changed = await this.#change(context, type, request);
     const isTrial = 'validateOnly' in command && command.validateOnly;
