@@ -35,7 +35,7 @@ import { testCompaction } from './compaction-settings.ts';
 const folder = 'broker/partitions';
 
 class ReplicaManagerHarness {
-  readonly harness: StorageHarness;
+  readonly storage: StorageHarness;
   readonly logMessages: string[] = [];
   readonly faults: unknown[] = [];
   /** Failure reports that reached the controller. */
@@ -45,7 +45,7 @@ class ReplicaManagerHarness {
   readonly #listeners = new Set<(delta: MetadataDelta) => void>();
 
   constructor(seed = 1) {
-    this.harness = new StorageHarness(seed);
+    this.storage = new StorageHarness(seed);
   }
 
   commit(...records: readonly MetadataRecord[]): void {
@@ -63,7 +63,7 @@ class ReplicaManagerHarness {
     const broker = this.image.brokers.get(brokerId(1));
     const [directory] = broker?.directories ?? [];
     if (broker === undefined || directory === undefined) throw new Error('broker 1 is registered');
-    const { clock } = this.harness;
+    const { clock } = this.storage;
     const countingClock: Clock = {
       ...clock,
       monotonicMs: () => clock.monotonicMs(),
@@ -76,14 +76,14 @@ class ReplicaManagerHarness {
       with: () => eventLog,
     };
     const getImage = (): MetadataImage => this.image;
-    const manager = await this.harness.waitFor(
+    const manager = await this.storage.waitFor(
       ReplicaManager.start({
         brokerId: broker.brokerId,
         brokerEpoch: brokerEpoch(broker.brokerEpoch),
         directory,
-        disk: this.harness.ports.disk,
+        disk: this.storage.ports.disk,
         folder,
-        random: this.harness.random,
+        random: this.storage.random,
         maintenanceRates: { scrub: { bytesPerSecond: 0, roundMs: 1000 }, compaction: testCompaction },
         quorum: {
           get image() {
@@ -126,11 +126,11 @@ class ReplicaManagerHarness {
   }
 
   pass(ms: number): Promise<void> {
-    return this.harness.waitFor(new Promise<void>((resolve) => this.harness.clock.callAfterMs(ms, resolve)));
+    return this.storage.waitFor(new Promise<void>((resolve) => this.storage.clock.callAfterMs(ms, resolve)));
   }
 
   async stop(): Promise<void> {
-    if (this.manager !== undefined) await this.harness.waitFor(this.manager.stop());
+    if (this.manager !== undefined) await this.storage.waitFor(this.manager.stop());
     this.manager = undefined;
   }
 
@@ -152,11 +152,11 @@ class ReplicaManagerHarness {
       leaderEpoch: undefined,
       deadlineMs: 1e9,
     } as const;
-    return this.harness.waitFor(new Promise((resolve) => this.handle(topic).produce(request, resolve)));
+    return this.storage.waitFor(new Promise((resolve) => this.handle(topic).produce(request, resolve)));
   }
 
   folders(): Promise<readonly string[]> {
-    return this.harness.waitFor(this.harness.ports.disk.list(folder));
+    return this.storage.waitFor(this.storage.ports.disk.list(folder));
   }
 }
 
@@ -193,21 +193,27 @@ test('partition records survive a clean restart and a power failure of the broke
   expect(await harness.folders()).not.toContain('stopped-cleanly');
   expect(await harness.produce(8, 'd')).toMatchObject({ baseOffset: 3 });
   harness.manager = undefined;
-  harness.harness.powerFailure();
+  harness.storage.powerFailure();
   await harness.start();
   await harness.pass(100);
   expect(await harness.produce(8, 'e')).toMatchObject({ baseOffset: 4 });
   expect(harness.faults).toEqual([]);
 });
 
-test('committed offsets survive two short broker runs, even if one run did not open the log', async () => {
+/** Returns a stopped broker whose replica of topic 8 contains one record. */
+async function stoppedWithOneRecord(): Promise<ReplicaManagerHarness> {
   const harness = new ReplicaManagerHarness();
   await harness.start();
   harness.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await harness.pass(100);
   await harness.produce(8, 'a');
   await harness.stop();
-  const { disk } = harness.harness;
+  return harness;
+}
+
+test('committed offsets survive two short broker runs, even if one run did not open the log', async () => {
+  const harness = await stoppedWithOneRecord();
+  const { disk } = harness.storage;
   const quick = disk.knobs;
   await harness.start();
   disk.knobs = { ...quick, latency: { ...quick.latency, read: { msMin: 2000, msMean: 2000 } } };
@@ -218,8 +224,8 @@ test('committed offsets survive two short broker runs, even if one run did not o
     expect.not.objectContaining({ type: 'opening' }),
   ]);
   disk.knobs = quick;
-  harness.harness.kill();
-  const checkpoint = await harness.harness.waitFor(BrokerCheckpoint.open(harness.harness.ports.disk, folder));
+  harness.storage.kill();
+  const checkpoint = await harness.storage.waitFor(BrokerCheckpoint.open(harness.storage.ports.disk, folder));
   expect([...checkpoint.highWatermarks]).toContainEqual([nameOf(8), 1]);
 });
 
@@ -233,9 +239,9 @@ test('P15: records written after a power failure are readable, even if all earli
     await harness.pass(100);
     for (const text of ['a', 'b', 'c']) await harness.produce(8, text);
     const deleting = harness.handle(8).deleteRecords({ before: undefined, leaderEpoch: undefined, deadlineMs: 1e9 });
-    expect(await harness.harness.waitFor(deleting)).toEqual({ type: 'done', logStartOffset: 3 });
+    expect(await harness.storage.waitFor(deleting)).toEqual({ type: 'done', logStartOffset: 3 });
     harness.manager = undefined;
-    harness.harness.powerFailure();
+    harness.storage.powerFailure();
     await harness.start();
     await harness.pass(100);
     expect(await harness.produce(8, 'd'), `seed ${seed}`).toEqual({ type: 'done', baseOffset: 3, logStartOffset: 3 });
@@ -286,7 +292,7 @@ test('P20: a replica that is placed again starts with an empty log, also after a
     const names = [placeAgain(harness)];
     await harness.pass(delayMs);
     harness.manager = undefined;
-    harness.harness.powerFailure();
+    harness.storage.powerFailure();
     await harness.start();
     await harness.pass(100);
     expect(await harness.produce(8, 'c'), `crash after ${delayMs} ms`).toMatchObject({ baseOffset: 0 });
@@ -305,15 +311,10 @@ test('P20: a replica that is placed again starts with an empty log, also after a
 
 test('a replica that is placed again while its broker starts does not exist twice', async () => {
   for (let delayMs = 0; delayMs < 130; delayMs += 5) {
-    const harness = new ReplicaManagerHarness();
-    await harness.start();
-    harness.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
-    await harness.pass(100);
-    await harness.produce(8, 'a');
-    await harness.stop();
-    const { disk } = harness.harness;
+    const harness = await stoppedWithOneRecord();
+    const { disk } = harness.storage;
     disk.knobs = { ...disk.knobs, latency: { ...disk.knobs.latency, folder: { msMin: 10, msMean: 1 } } };
-    harness.harness.clock.callAfterMs(delayMs, () => placeAgain(harness));
+    harness.storage.clock.callAfterMs(delayMs, () => placeAgain(harness));
     await harness.start();
     await harness.pass(5000);
     expect(await harness.produce(8, 'b'), `placed after ${delayMs} ms`).toMatchObject({ baseOffset: 0 });
@@ -324,7 +325,7 @@ test('a replica that is placed again while its broker starts does not exist twic
 test('P20: a log is not deleted by metadata that is older than the log', async () => {
   const harness = new ReplicaManagerHarness();
   const name = `${nameOf(8)}-1000`;
-  await harness.harness.waitFor(harness.harness.ports.disk.makeFolder(`${folder}/${name}`));
+  await harness.storage.waitFor(harness.storage.ports.disk.makeFolder(`${folder}/${name}`));
   await harness.start();
   await harness.pass(100);
   expect(await harness.folders()).toContain(name);
@@ -336,13 +337,13 @@ test('P20: a log is not deleted by metadata that is older than the log', async (
 test('a broker does not choose between two logs of the same replica', async () => {
   const harness = new ReplicaManagerHarness();
   for (const name of [nameOf(8), `${nameOf(8)}-1`])
-    await harness.harness.waitFor(harness.harness.ports.disk.makeFolder(`${folder}/${name}`));
+    await harness.storage.waitFor(harness.storage.ports.disk.makeFolder(`${folder}/${name}`));
   await expect(harness.start()).rejects.toThrow('two folders contain logs of the same replica');
 });
 
 test('a folder that is not a partition is left unchanged', async () => {
   const harness = new ReplicaManagerHarness();
-  await harness.harness.waitFor(harness.harness.ports.disk.makeFolder(`${folder}/notes of the operator`));
+  await harness.storage.waitFor(harness.storage.ports.disk.makeFolder(`${folder}/notes of the operator`));
   await harness.start();
   await harness.pass(100_000);
   expect(await harness.folders()).toContain('notes of the operator');
@@ -375,7 +376,7 @@ test('configs apply without a restart: old records expire, and segments get the 
     leaderEpoch: undefined,
     deadlineMs: 0,
   };
-  expect(await harness.harness.waitFor(harness.handle(8).fetch(request).outcome)).toMatchObject({
+  expect(await harness.storage.waitFor(harness.handle(8).fetch(request).outcome)).toMatchObject({
     problem: { type: 'offset-out-of-range' },
   });
   expect(harness.faults).toEqual([]);
@@ -386,7 +387,7 @@ test('a failed log stops the broker, with the partition and the reason', async (
   await harness.start();
   harness.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await harness.pass(100);
-  const { disk } = harness.harness;
+  const { disk } = harness.storage;
   disk.knobs = { ...disk.knobs, fails: { ...disk.knobs.fails, sync: 1 } };
   expect(await harness.produce(8, 'a')).toEqual({ type: 'outcome-unknown', why: 'log-failed' });
   await harness.pass(100);
@@ -397,7 +398,7 @@ test('a broker without space for a new partition lets another replica lead until
   const harness = new ReplicaManagerHarness();
   await harness.start();
   harness.commit(registered(2), unfenced(2));
-  const { disk } = harness.harness;
+  const { disk } = harness.storage;
   const roomy = disk.knobs;
   disk.knobs = { ...roomy, capacityBytes: disk.usedBytes };
   harness.commit(created(8, 'here'), partitionCreated(8, partitionOn(1, 2)));
@@ -416,7 +417,7 @@ test('a disk that does not answer one read costs neither the broker nor the log'
   harness.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await harness.pass(100);
   await harness.produce(8, 'a');
-  const { disk } = harness.harness;
+  const { disk } = harness.storage;
   const normalSettings = disk.knobs;
   disk.knobs = { ...normalSettings, fails: { ...normalSettings.fails, read: 1 } };
   const request = {
@@ -427,10 +428,10 @@ test('a disk that does not answer one read costs neither the broker nor the log'
     leaderEpoch: undefined,
     deadlineMs: 0,
   };
-  expect(await harness.harness.waitFor(harness.handle(8).fetch(request).outcome)).toEqual({ type: 'gone' });
+  expect(await harness.storage.waitFor(harness.handle(8).fetch(request).outcome)).toEqual({ type: 'gone' });
   disk.knobs = normalSettings;
   expect(await harness.produce(8, 'b')).toMatchObject({ type: 'done' });
-  expect(await harness.harness.waitFor(harness.handle(8).fetch(request).outcome)).toMatchObject({
+  expect(await harness.storage.waitFor(harness.handle(8).fetch(request).outcome)).toMatchObject({
     type: 'read',
     next: 1,
   });
@@ -448,10 +449,10 @@ test('a log that its disk cannot open at broker start affects no other log, and 
   );
   await harness.pass(100);
   for (const topic of [8, 9]) expect(await harness.produce(topic, 'a')).toMatchObject({ type: 'done' });
-  const { disk } = harness.harness;
+  const { disk } = harness.storage;
   // After a power failure, the start reads the end of the log and the producer snapshot.
   for (const file of ['.log', '.producers']) {
-    if (file === '.log') harness.harness.powerFailure();
+    if (file === '.log') harness.storage.powerFailure();
     else await harness.stop();
     disk.failNext('read', (path) => path.includes(nameOf(8)) && path.endsWith(file));
     harness.logMessages.length = 0;
@@ -470,7 +471,7 @@ test('a log that its disk cannot open at broker start affects no other log, and 
 test('a log that cannot be opened stops the broker and is not retried forever', async () => {
   const harness = new ReplicaManagerHarness();
   await harness.start();
-  const { disk } = harness.harness;
+  const { disk } = harness.storage;
   disk.knobs = { ...disk.knobs, fails: { ...disk.knobs.fails, folder: 1 } };
   harness.commit(created(8, 'here'), partitionCreated(8, partitionOn(1)));
   await harness.pass(1000);
