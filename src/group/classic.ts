@@ -7,6 +7,7 @@ import { assert, assertUnreachable } from '../base/assert.ts';
 import { groupBy } from '../base/group-by.ts';
 import { groupEpoch, type GroupEpoch, type GroupId, type MemberId } from '../base/ids.ts';
 import { ok, refused, type Result } from '../base/result.ts';
+import { sumOf } from '../base/sum-of.ts';
 import {
   checkStateSize,
   limitReached,
@@ -21,7 +22,7 @@ import {
   type SyncClassic,
 } from './commands.ts';
 import type { ClassicMember, ClassicState, GroupLimits, GroupState } from './records.ts';
-import { classicMemberBytes, sumOf } from './state-size.ts';
+import { classicMemberBytes } from './state-size.ts';
 import type { Group, GroupEdit } from './table.ts';
 
 export interface ClassicContext {

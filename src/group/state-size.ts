@@ -4,6 +4,7 @@
  */
 import { assertUnreachable } from '../base/assert.ts';
 import type { TopicId } from '../base/ids.ts';
+import { sumOf } from '../base/sum-of.ts';
 import type { ClassicMember, GroupRecord, MemberSpec, MemberState } from './records.ts';
 
 /** Size of a group, a member or a transaction without its texts and partitions. */
@@ -59,10 +60,4 @@ function committedOffsetBytes({ note }: { readonly note: string }): number {
 
 function textBytes(text: string | undefined): number {
   return text === undefined ? 0 : 32 + 2 * text.length;
-}
-
-export function sumOf<Item>(items: Iterable<Item>, valueOf: (item: Item) => number): number {
-  let sum = 0;
-  for (const item of items) sum += valueOf(item);
-  return sum;
 }

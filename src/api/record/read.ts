@@ -5,6 +5,7 @@
 import { offset, type Offset } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import { ComputationLimiter } from '../../base/semaphore.ts';
+import { sumOf } from '../../base/sum-of.ts';
 import type { RecordCursor } from '../../record/cursor.ts';
 import type { FetchResult, OffsetSpec, PartitionRef } from '../../wire/api/log-values.ts';
 import { readRequestCodec, readResponseCodec, type ReadRequest, type ReadResponse } from '../../wire/api/records.ts';
@@ -155,10 +156,6 @@ export function beginReading(
   options.log.streams.add(stream);
   stream.begin();
   return stream;
-}
-
-function sumOf(ranges: readonly PartitionReadRange[], offsetOf: (range: PartitionReadRange) => number): number {
-  return ranges.reduce((sum, range) => sum + offsetOf(range), 0);
 }
 
 interface PendingBatches {
