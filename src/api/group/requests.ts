@@ -62,8 +62,8 @@ export function checkSubscription(
 }
 
 /**
- * Checks the permission of the client for the topics. As in Kafka, a change of offsets needs `read`. If the request selects a topic by id, the error does not reveal the
- * topic name.
+ * Checks the permission of the client for the topics. As in Kafka, a change of offsets needs `read`. If the request
+ * selects a topic by id, the error does not reveal the topic name.
  */
 export function checkTopics(
   context: RequestContext,
@@ -237,7 +237,7 @@ function isOfType<Type extends GroupAnswer['type']>(
 
 export function findTopicId(image: MetadataImage, { topicId, topic }: TopicSelector): Result<TopicId, ApiProblem> {
   const found = topicId ?? image.topicIdsByName.get(topic);
-  // If the called node did not know the id yet, it has checked the ACLs only for the name.
+  // The id must belong to the name, because a node that does not know the id yet checks the ACLs only for the name.
   const nameOfId = topic === '' || topicId === undefined ? undefined : image.topics.get(topicId)?.name;
   return found === undefined || (nameOfId ?? topic) !== topic
     ? refused(unknownTopic({ by: 'name', name: topic, topicId: undefined }))

@@ -94,7 +94,7 @@ interface MetadataChangeResult<Answer extends MetadataAnswer> {
 
 interface RevisionWait {
   readonly waitMs: number;
-  /** Is called every `earlyEndCheckMs`. The wait ends if the result is true. */
+  /** The wait calls this function every `earlyEndCheckMs`, and ends if the result is true. */
   readonly endsEarly: () => boolean;
 }
 

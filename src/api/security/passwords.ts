@@ -52,7 +52,10 @@ const rememberedMax = 10_000;
 /** Maximum number of logins that can wait for a password check: of one network (`networkOf`), and of all networks. */
 const waitingMax = 100;
 const totalWaitingMax = 2000;
-/** The limit of one network while half of `totalWaitingMax` is used. A few networks therefore cannot block all others. */
+/**
+ * While half of `totalWaitingMax` is used, each network can have only this many waiting logins. A few networks therefore
+ * cannot block all others.
+ */
 const crowdedWaitingMax = 2;
 /** `SetPassword` accepts 256 characters, but an imported hash can belong to a longer password. */
 const passwordLengthMax = 1024;
