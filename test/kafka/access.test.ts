@@ -783,6 +783,24 @@ describe('a topic that the client cannot describe', () => {
     expect((await callAs(admin, 'GroupService/CommitOffsets', commit)).status).toBe('not-found');
   });
 
+  test('a node does not forward a commit that has only a topic id that the node does not know', async () => {
+    await allow('read group, read topic');
+    const unknownId = `${hiddenId.startsWith('a') ? 'b' : 'a'}${hiddenId.slice(1)}`;
+    const commit = { group: 'source', offsets: [{ topicId: unknownId, offset: 1 }] };
+    expect((await callAs(alice, 'GroupService/CommitOffsets', commit)).text).toContain('refresh the metadata');
+  });
+
+  test('a heartbeat with the id of the topic does not confirm a guess of its name', async () => {
+    await allow('read group');
+    const replies = [];
+    for (const topic of [hidden, 'wrong-guess']) {
+      const owned = [{ topic, topicId: hiddenId, partitions: [0] }];
+      const beat = { group: 'source', memberId: 'm1', memberEpoch: 1, owned };
+      replies.push(await callAs(alice, 'GroupService/GroupHeartbeat', beat));
+    }
+    expect(replies[1]).toEqual(replies[0]);
+  });
+
   test('DescribeProducers returns the same error as for a missing topic', async () => {
     const topics = [hidden, 'missing'].map((name) => ({ name, partitionIndexes: [0] }));
     expect(errorCodesIn(await ask(alice, 'DescribeProducers', 0, { topics }))).toEqual([29, 29]);

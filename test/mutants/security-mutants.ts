@@ -1049,4 +1049,22 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/node/extreme-batches.test.ts'],
     breaks: /extreme header fields/,
   },
+  {
+    id: 'SEC175',
+    bug: 'a node checks the ACLs of the empty name for a topic id that it does not know yet',
+    file: 'src/api/group/requests.ts',
+    find: "(name === '' || image.topics.has(topicId))",
+    replace: 'image.topics.has(topicId)',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /does not forward a commit/,
+  },
+  {
+    id: 'SEC176',
+    bug: 'the error of a heartbeat confirms a guess of the name of a hidden topic',
+    file: 'src/api/group/service.ts',
+    find: 'heartbeatMethod, { ...request, owned })',
+    replace: 'heartbeatMethod, request)',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /does not confirm a guess/,
+  },
 ];

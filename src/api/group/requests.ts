@@ -72,7 +72,8 @@ export function checkTopics(
   operation: 'describe' | 'read',
 ): Result<void, ApiProblem> {
   for (const { topicId, topic: name } of topics) {
-    if (topicId !== undefined && image.topics.has(topicId)) {
+    // An unknown id without a name is rejected. The coordinator may already know the id, and it checks no ACLs.
+    if (topicId !== undefined && (name === '' || image.topics.has(topicId))) {
       const problem = findTopicProblem(context, image, { operation, topicId });
       if (problem !== undefined) return refused(problem);
     } else {

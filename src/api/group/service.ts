@@ -160,7 +160,9 @@ async function heartbeat(
   const ownedByName = request.owned.filter(({ topicId }) => topicId === undefined);
   const subscribed = checkSubscription(context, image, request.member?.topics ?? []);
   const allowed = subscribed.ok ? checkTopics(context, image, ownedByName, 'describe') : subscribed;
-  const reply = allowed.ok ? await callCoordinator(options, context, heartbeatMethod, request) : allowed;
+  // The coordinator rejects a name that does not belong to the id. A client could use this error to guess the name.
+  const owned = request.owned.map((each) => (each.topicId === undefined ? each : { ...each, topic: '' }));
+  const reply = allowed.ok ? await callCoordinator(options, context, heartbeatMethod, { ...request, owned }) : allowed;
   if (!reply.ok) return reply;
   // A client can send the id of another member, and get that member's assignment. The node therefore removes the topics
   // that the client may not describe.
