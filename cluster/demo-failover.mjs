@@ -69,7 +69,7 @@ async function failover({ what, find, processes: { nodeName, kill, restart }, pr
   });
   print(`${nodeName(after)} is the new leader of ${what}`);
   await delay(pauseMs);
-  print(`the longest time until an acknowledgement was ${(writer.longestWaitMs / 1000).toFixed(1)} s`);
+  print(`the longest wait for an acknowledgement was ${(writer.longestWaitMs / 1000).toFixed(1)} s`);
   await restart(before);
   print(`restarted ${nodeName(before)}`);
 }
@@ -82,7 +82,8 @@ async function until(condition, find) {
   for (;;) {
     const found = await find().catch(() => undefined);
     if (found !== undefined && found !== false) return found;
-    if (performance.now() > endMs) throw new Error(`this did not happen within ${waitMsMax / 1000} s: ${condition}`);
+    if (performance.now() > endMs)
+      throw new Error(`timed out after ${waitMsMax / 1000} s while waiting until ${condition}`);
     await delay(pollMs);
   }
 }

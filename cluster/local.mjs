@@ -106,7 +106,7 @@ async function startAll(nodes, { voters, rolesOfVoter }) {
   for (const each of nodes) {
     if (findProcess(each) === undefined && (await isInUse(each.api)))
       fail(
-        `another process uses ${each.api}, for example a node of a cluster in a different folder; stop this process first`,
+        `another process uses ${each.api}, for example a node of a cluster in a different folder; stop that process first`,
       );
   }
   for (const each of nodes) {
@@ -220,7 +220,8 @@ function start(each, { voters, roles }) {
 /** Returns a sentence for each node that is not ready. */
 async function findReasons(nodes) {
   const dead = nodes.find((each) => findProcess(each) === undefined);
-  if (dead !== undefined) fail(`${dead.name} has stopped; the end of ${dead.logFile}:\n${lastLines(dead.logFile, 5)}`);
+  if (dead !== undefined)
+    fail(`${dead.name} has stopped; the last lines of ${dead.logFile} are:\n${lastLines(dead.logFile, 5)}`);
   const reasons = await Promise.all(nodes.map(findReason));
   return nodes.flatMap(({ name }, at) => (reasons[at] === undefined ? [] : [`${name}: ${reasons[at]}`]));
 }
@@ -395,7 +396,7 @@ async function down() {
   // The script stops the brokers first, because a broker can transfer its leaderships only while the quorum runs.
   const stopped = (await stopAll(known('broker'))) + (await stopAll(known('voter')));
   console.log(
-    stopped === 0 ? 'no node is running' : `The data stays. Start the cluster again with: make ${startTarget()}`,
+    stopped === 0 ? 'no node is running' : `The data is kept. Start the cluster again with: make ${startTarget()}`,
   );
 }
 

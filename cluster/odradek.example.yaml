@@ -10,7 +10,7 @@ node:
   #id: 1
 
   # Roles of this node: quorum (a voter of the metadata quorum), broker (stores partitions), or both.
-  # Empty: the node keeps the roles that it had with this data folder. With a new data folder, the node has both roles.
+  # Empty: the node keeps its previous roles, or has both roles if the data folder is new.
   #roles: []
 
 broker:
@@ -19,14 +19,14 @@ broker:
 
   # Maximum bytes per second that the broker sends to replicas that are not in sync.
   # If this transfer delays producers, the broker reduces the rate.
-  # Exception: the broker always sends faster than producers write to the partitions of these replicas,
+  # Exception: so that these replicas can catch up, the broker always sends faster than producers write,
   # even if the rate then exceeds this maximum.
   #catch_up_rate: 32MiB
 
-  # Bytes per second that the broker reads from its disk to find damaged records. 0B: the broker does not search.
+  # Bytes per second that the broker reads from its disk to find damaged records (scrubbing). 0B: no scrubbing.
   #scrub_rate: 4MiB
 
-  # Minimum time between the starts of two searches for damaged records. A search reads all logs of the broker.
+  # Minimum time from the start of one scrub to the start of the next. A scrub checks all logs of the broker for damage.
   #scrub_interval: 1h
 
   # Bytes per second that the broker reads to compact topics with cleanup.policy=compact. 0B: no compaction.
@@ -72,8 +72,8 @@ kafka:
   #advertise: ""
 
 http:
-  # Address of the HTTP port with the API as JSON, and the pages /metrics (for Prometheus), /healthz and /readyz.
-  # auto: the host and the port of api.listen, with 200 added to the port. none: the node has no HTTP port.
+  # HTTP address that serves the JSON API and the pages /metrics (for Prometheus), /healthz and /readyz.
+  # auto: the address of api.listen, with 200 added to the port. none: the node has no HTTP port.
   # The pages contain topic names, so do not make the pages public.
   #listen: auto
 
@@ -90,35 +90,35 @@ quorum:
   # Each voter is written as ID@HOST:PORT with its peer address, such as 1@127.0.0.1:7181.
   # All voters need the same list. Empty: this node is the only voter.
   # After the first start, the quorum stores the list of its voters itself.
-  # For a node with only the role broker, the list must contain at least one voter.
+  # On a broker-only node, the list must contain at least one voter.
   #voters: []
 
   # Interval at which the leader of the quorum sends heartbeats to the other voters.
   #heartbeat: 100ms
 
-  # Minimum time without a heartbeat until a voter starts an election. The value must be at least 2 * quorum.heartbeat.
+  # Minimum time that a voter waits for a heartbeat before it starts an election. The value must be at least 2 * quorum.heartbeat.
   #election_timeout_min: 300ms
 
-  # Maximum time without a heartbeat until a voter starts an election.
+  # Maximum time that a voter waits for a heartbeat before it starts an election.
   # Each voter waits for a random time between the minimum and the maximum.
   # Two voters therefore rarely start an election at the same time.
   #election_timeout_max: 600ms
 
 limits:
   # Maximum size of a gRPC message that this node accepts. All nodes need the same value.
-  # If the value is less than 2MiB, producers of the client library need a recordBytesMax below its default of 1MiB.
+  # If the value is less than 2MiB, set the producer option recordBytesMax (client library) below its default of 1MiB.
   #message_size: 8MiB
 
-  # Maximum number of calls and streams in progress, of all clients. The node rejects further calls with LIMIT_REACHED.
-  # One connection can use at most a sixteenth of this number, or 8 calls if a sixteenth is less than 8.
-  # One remote address can use at most half of this number; this maximum does not apply to loopback addresses.
-  # Both maximums are lower while other clients have many calls in progress.
+  # Maximum total number of calls and streams in progress. The node rejects further calls with LIMIT_REACHED.
+  # One connection can use at most 1/16 of this number or 8 calls, whichever is larger.
+  # One remote address can use at most half of this number, unless it is a loopback address.
+  # The limits per connection and per address are lower while other clients have many calls in progress.
   # An idle stream uses about 18 kB of memory.
   #calls_open: 16384
 
   # Maximum number of connections to one listener, such as api.listen.
   # One remote address can use at most half of this number, and less while other addresses have many connections.
-  # When all connections are in use, a new connection replaces the connection that was idle for the longest time.
+  # At the limit, a new connection replaces the connection that was idle for the longest time.
   #connections: 4096
 
   # Maximum memory for the requests of one connection: incomplete messages, and batches that are not acknowledged yet.
@@ -138,12 +138,12 @@ log:
   #format: auto
 
 stop:
-  # Time for calls in progress to end after the first SIGTERM or SIGINT. A second signal ends the node immediately.
+  # Time that running calls get to finish after the first SIGTERM or SIGINT. A second signal stops the node immediately.
   #grace: 5s
 
 security:
-  # Folder with the certificates of this node, which `odradek security init` and `odradek security join` create.
-  # With certificates, all ports use TLS, and other nodes and clients need a certificate of the same CA.
+  # Folder with the certificates of this node, created by `odradek security init` or `odradek security join`.
+  # With certificates, all ports use TLS. Other nodes and clients then need a certificate from the same CA.
   # Without certificates, the node listens only on loopback addresses.
   #path: ""
 
@@ -158,11 +158,11 @@ security:
   # The node reads the file every minute.
   #token_keys: ""
 
-  # Claim of the tokens that contains the user name. Choose a claim whose value the users cannot change.
+  # Token claim that contains the user name. Choose a claim whose value the users cannot change.
   #token_user: sub
 
-  # true: the node also accepts clients and nodes without TLS. Use true only while you change a running cluster to TLS.
-  # Clients and nodes without TLS have full access. cluster/README.md describes the steps of the change.
+  # true: the node also accepts clients and nodes without TLS. Use true only while you migrate a running cluster to TLS.
+  # Clients and nodes without TLS have full access. cluster/README.md describes the migration.
   #accept_plaintext: false
 
   # DANGER. true: a node without certificates can listen on addresses that other machines can reach.

@@ -55,7 +55,7 @@ function createClassesLate(code) {
     if (open.length === 0 || line !== `${open.at(-1)}})();`) return line;
     return `${open.pop()}});`;
   });
-  if (open.length > 0) throw new Error('the format of the generated code is unknown to createClassesLate()');
+  if (open.length > 0) throw new Error('createClassesLate() does not recognize the format of the generated code');
   // The getter does not replace itself with a value, because V8 would then copy all properties of the namespace for each
   // class.
   const late = `const $late = (owner, name, make) => {

@@ -34,5 +34,5 @@ const compressedBytes = readdirSync(outdir).reduce(
   0,
 );
 if (compressedBytes > compressedBytesMax)
-  throw new Error(`the console has ${compressedBytes} compressed bytes, and at most ${compressedBytesMax} are allowed`);
+  throw new Error(`the compressed console has ${compressedBytes} bytes, but the maximum is ${compressedBytesMax}`);
 writeLicenses(join(outdir, 'licenses.txt'), metafile);

@@ -21,7 +21,7 @@ function endProcess(error: unknown): never {
   const { name, message, stack } = error instanceof Error ? error : new Error(String(error));
   const facts = error instanceof Error && 'facts' in error ? error.facts : undefined;
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause.stack : undefined;
-  const line = { level: 'fatal', msg: 'the process ends because of a bug', name, message, facts, stack, cause };
+  const line = { level: 'fatal', msg: 'the process exits because of a bug', name, message, facts, stack, cause };
   process.stderr.write(`${JSON.stringify(line)}\n`);
   process.exit(1);
 }

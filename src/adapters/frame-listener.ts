@@ -286,7 +286,9 @@ class FrameStream implements AcceptedStream, Closable {
 
   send(borrowedParts: OwnedParts): void {
     if (this.#isOver) return;
-    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without credit', { peer: this.#peer });
+    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without flow-control credit', {
+      peer: this.#peer,
+    });
     const { unread, frameBlocks, frameBytesMax: max } = this.#parts;
     const bytes = bytesOf(borrowedParts);
     if (bytes > max) return this.close(messageTooLarge(bytes, max));
@@ -330,7 +332,7 @@ class FrameStream implements AcceptedStream, Closable {
     const { messageMsMax, connectionIdleMsMax } = this.#parts.options.listenerLimits;
     if (!this.#inflow.isReading) this.#receivedBytes.pause(nowMs);
     else if (this.#receivedBytes.incompleteForMs(nowMs) > messageMsMax)
-      this.#refuse('incomplete', `a message was not complete after ${messageMsMax} ms`);
+      this.#refuse('incomplete', `a message did not arrive completely within ${messageMsMax} ms`);
     if (nowMs - this.#activeAtMs > connectionIdleMsMax) this.close(statusOk);
   }
 
@@ -347,7 +349,7 @@ class FrameStream implements AcceptedStream, Closable {
     const nowMs = performance.now();
     this.#activeAtMs = nowMs;
     if (!this.#receivedBytes.onReceived(chunk.length, nowMs))
-      return this.cutOff(statusOf('resource-exhausted', 'incomplete messages exceed the memory limit'));
+      return this.cutOff(statusOf('resource-exhausted', 'partly received messages exceed the memory limit'));
     this.#reader.add(chunk);
     if (this.#inflow.isReading) this.#readNext();
     if (!this.#inflow.isReading) this.#socket.pause();

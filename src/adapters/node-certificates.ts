@@ -145,7 +145,7 @@ export class NodeCertificates {
     this.#wrongNames = wrong;
     const remedy = 'write names such as admin/alice, client/shop or node/4, one name on each line';
     if (wrong !== '')
-      eventLog.emit('warn', 'the file revoked contains wrong names, which have no effect', { wrong, remedy });
+      eventLog.emit('warn', 'the file "revoked" contains invalid names, which have no effect', { wrong, remedy });
   }
 
   #warnBeforeExpiry(eventLog: EventLog): void {

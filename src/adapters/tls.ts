@@ -238,11 +238,15 @@ export class TlsAcceptor {
     const identity: Identity | undefined =
       certificate === undefined ? { type: 'anonymous' } : identityOfCertificate(certificate);
     if (identity === undefined)
-      return this.#refuse(socket, 'identity', 'the certificate names no node or user of Odradek');
+      return this.#refuse(socket, 'identity', 'the certificate does not identify an Odradek node or user');
     if (this.#isRevoked(identity))
       return this.#refuse(socket, 'certificate', `the certificate of ${describeIdentity(identity)} was revoked`);
     if (this.#options.isForNodes && identity.type !== 'node')
-      return this.#refuse(socket, 'identity', `${describeIdentity(identity)} cannot use the port for nodes`);
+      return this.#refuse(
+        socket,
+        'identity',
+        `${describeIdentity(identity)} cannot use the peer port, which is only for nodes`,
+      );
     const expiresAtWallMs = certificate === undefined ? Infinity : Date.parse(certificate.validTo);
     this.#clients.set(peer, { socket, identity, expiresAtWallMs });
     socket.on('close', () => {

@@ -95,7 +95,7 @@ export class TokenIssuer implements TokenVerifier {
           const facts = { keys: this.#options.keys, knownKeys: this.#keys.size, fault };
           warnings.emit(
             'keys',
-            'cannot read the public keys of the token issuer; the node uses the keys that it has read before',
+            'cannot read the public keys of the token issuer; the node keeps the keys that it read earlier',
             facts,
           );
           readAgain(retryMs);
@@ -124,11 +124,12 @@ export class TokenIssuer implements TokenVerifier {
     const [, header = '', payload = '', signature = ''] = /^([\w-]+)\.([\w-]+)\.([\w-]+)$/.exec(token) ?? [];
     const { alg, kid, typ, crit } = objectIn(header);
     const algorithm = algorithms.get(alg);
-    if (algorithm === undefined) return refused(`it has no signature with ${[...algorithms.keys()].join(', ')}`);
+    if (algorithm === undefined)
+      return refused(`it is not signed with one of the algorithms ${[...algorithms.keys()].join(', ')}`);
     // The header `crit` lists extensions that the receiver of a token must support. The node supports no extensions, so
     // it rejects every token with this header.
     if (crit !== undefined || !tokenTypes.includes(typ))
-      return refused('this node does not support its type, or one of its extensions');
+      return refused('it has a type (typ) or an extension (crit) that this node does not support');
     const candidates = Array.from(this.#keys).filter(
       ([, one]) =>
         (kid === undefined || one.kid === kid) &&
@@ -139,7 +140,7 @@ export class TokenIssuer implements TokenVerifier {
     // The node never tries several keys for one token, because an attacker could overload the node with signature
     // checks.
     if (candidate === undefined || candidates.length > 1)
-      return refused('the issuer has no key, or several keys, with the key id and the algorithm of the token');
+      return refused('its key id and algorithm do not match exactly one key of the issuer');
     const [keyId, { key }] = candidate;
     const signed = Buffer.from(`${header}.${payload}`);
     if (!verify(algorithm.hash, signed, { key, ...algorithm.options }, Buffer.from(signature, 'base64url')))
@@ -150,9 +151,9 @@ export class TokenIssuer implements TokenVerifier {
   #checkClaims(claims: Claims, isTrusted: () => boolean): Result<VerifiedToken, string> {
     const { issuer, audience, userClaim } = this.#options;
     const { iss, aud, exp, nbf, [userClaim]: user } = claims;
-    if (iss !== issuer) return refused('this node does not accept its issuer');
+    if (iss !== issuer) return refused('it has an issuer that this node does not accept');
     if (!(Array.isArray(aud) ? aud : [aud]).includes(audience))
-      return refused('this node does not accept its audience');
+      return refused('it has no audience that this node accepts');
     if (typeof exp !== 'number') return refused('it has no expiry time');
     const remainingMs = (): number => exp * 1000 - this.#wallMs();
     if (remainingMs() <= -clockSkewMs) return refused('it has expired');
@@ -166,7 +167,8 @@ export class TokenIssuer implements TokenVerifier {
 /** A redirect is an error, so the node sends requests only to the configured URL. */
 async function download(url: string): Promise<string> {
   const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(requestMsMax) });
-  if (!response.ok || response.body === null) throw new Error(`the server answers with the status ${response.status}`);
+  if (!response.ok || response.body === null)
+    throw new Error(`the server responded with HTTP status ${response.status}`);
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of response.body as AsyncIterable<Uint8Array>) {

@@ -30,7 +30,7 @@ export const errorCodes = {
     code: 2,
     status: 'invalid-argument',
     action: 'fix-request',
-    meaning: 'The field `batch` must contain exactly one RecordBatch v2 without damage.',
+    meaning: 'The field `batch` must contain exactly one undamaged RecordBatch v2.',
   },
   'unknown-topic': {
     code: 3,
@@ -96,13 +96,13 @@ export const errorCodes = {
     code: 23,
     status: 'failed-precondition',
     action: 'fix-request',
-    meaning: 'The members of the group use another group protocol than this request.',
+    meaning: 'The request and the members of the group use different group protocols.',
   },
   'unknown-member': {
     code: 25,
     status: 'failed-precondition',
     action: 'rejoin-group',
-    meaning: 'The group does not have this member, or has removed the member.',
+    meaning: 'The member is unknown to the group, or was removed from the group.',
   },
   'topic-authorization-failed': {
     code: 29,
@@ -162,7 +162,7 @@ export const errorCodes = {
     code: 41,
     status: 'unavailable',
     action: 'retry-same',
-    meaning: 'This node does not lead the metadata quorum, and knows no leader that can handle the request.',
+    meaning: 'This node does not lead the metadata quorum, and does not know a leader that can handle the request.',
   },
   'invalid-request': {
     code: 42,
@@ -264,7 +264,7 @@ export const errorCodes = {
     code: 85,
     status: 'failed-precondition',
     action: 'fix-request',
-    meaning: 'The partition has no reassignment in progress that could be cancelled.',
+    meaning: 'The partition has no reassignment in progress, so there is nothing to cancel.',
   },
   'invalid-record': {
     code: 87,
@@ -276,7 +276,7 @@ export const errorCodes = {
     code: 88,
     status: 'unavailable',
     action: 'retry-same',
-    meaning: 'An open transaction contains newer offsets of the group, so the committed offsets can still change.',
+    meaning: 'An open transaction has pending offset commits for the group, so the committed offsets can still change.',
   },
   'feature-update-failed': {
     code: 96,
@@ -324,7 +324,7 @@ export const errorCodes = {
     code: 125,
     status: 'failed-precondition',
     action: 'fix-request',
-    meaning: 'The node id or directory id in the request is not the id of the called voter.',
+    meaning: 'The node id or directory id in the request does not match the voter that received the request.',
   },
   'duplicate-voter': {
     code: 126,
@@ -354,7 +354,7 @@ export const errorCodes = {
     code: 1002,
     status: 'resource-exhausted',
     action: 'retry-same',
-    meaning: 'A limit of the node is reached. The message contains the name of the limit.',
+    meaning: 'The node has reached a limit. The error message names the limit.',
   },
   internal: {
     code: 1003,
@@ -372,7 +372,7 @@ export const errorCodes = {
     code: 1005,
     status: 'failed-precondition',
     action: 'retry-same',
-    meaning: 'The quorum cannot change its voters at the moment. The message contains the reason.',
+    meaning: 'The quorum cannot change its voters at the moment. The error message gives the reason.',
   },
   'transfer-failed': {
     code: 1006,
@@ -390,7 +390,7 @@ export const errorCodes = {
     code: 1008,
     status: 'failed-precondition',
     action: 'fix-request',
-    meaning: 'An earlier request with different contents has the same request id.',
+    meaning: 'The request id was already used for a different request.',
   },
   'metadata-behind': {
     code: 1009,
@@ -402,7 +402,7 @@ export const errorCodes = {
     code: 1010,
     status: 'aborted',
     action: 'refresh-metadata',
-    meaning: 'The object has changed since the expected revision.',
+    meaning: 'The object has changed since the revision that the request expects.',
   },
   'offset-not-here': {
     code: 1011,

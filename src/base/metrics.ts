@@ -48,13 +48,13 @@ export const metricTable = {
   odradek_partitions_under_replicated: {
     type: 'gauge',
     labels: [],
-    about: 'Partitions that this broker leads, and in which at least one replica is not in sync.',
+    about: 'Partitions that this broker leads and that have at least one replica outside the ISR.',
   },
   odradek_partitions_under_min_isr: {
     type: 'gauge',
     labels: [],
     about:
-      'Partitions that this broker leads and that reject acks=all, because fewer replicas are in sync than min.insync.replicas.',
+      'Partitions that this broker leads and whose ISR is smaller than min.insync.replicas. These partitions reject writes with acks=all.',
   },
   odradek_partitions_offline: {
     type: 'gauge',
@@ -82,7 +82,7 @@ export const metricTable = {
     type: 'gauge',
     labels: ['topic', 'partition'],
     about:
-      'High watermark of the partition. The node exports the metrics of single partitions only if metrics.partitions is true.',
+      'High watermark of the partition. The node exports per-partition metrics only if metrics.partitions is true.',
   },
   odradek_partition_log_start: {
     type: 'gauge',

@@ -149,7 +149,7 @@ export class OrderedMapDraft<Key extends OrderedKey, Value> {
    */
   #split(chunks: Chunk<Key, Value>[], number: number, insertedAt: number): void {
     const chunk = chunks[number];
-    assert(chunk !== undefined && this.#owned.has(chunk), 'a draft must split only chunks that belong to it');
+    assert(chunk !== undefined && this.#owned.has(chunk), 'a draft of an ordered map must split only its own chunks');
     const cut = insertedAt === chunk.keys.length - 1 ? insertedAt : chunk.keys.length >> 1;
     const upper = { keys: chunk.keys.splice(cut), values: chunk.values.splice(cut) };
     assert(chunk.keys.length > 0 && upper.keys.length > 0, 'no chunk may be empty');

@@ -75,7 +75,7 @@ export function nextIndex(index: LogIndex): LogIndex {
 }
 
 export function previousIndex(index: LogIndex): LogIndex {
-  assert(index > 0, 'there is no index before index 0');
+  assert(index > 0, 'an index must be greater than 0 to have a previous index');
   return logIndex(index - 1);
 }
 

@@ -214,7 +214,7 @@ export class BrokerLifecycleDriver {
 const stateMessages: Readonly<Record<BrokerState, string>> = {
   fenced: 'the broker is fenced: its heartbeats did not arrive in time, and other brokers lead its partitions',
   active: 'the broker is active and can lead partitions',
-  'shutting-down': 'the broker is shutting down and transfers its leaderships',
+  'shutting-down': 'the broker is shutting down and is transferring the leadership of its partitions',
 };
 
 function faultFor({ brokerId }: { brokerId: BrokerId }, why: FatalReason): FaultError {

@@ -34,7 +34,7 @@ export function describeRegistrationRefusal(refusal: MetadataRefusal): string {
     );
   if (type === 'broker-id-in-use')
     return (
-      `another process runs as broker ${refusal.brokerId}; change the node.id of one of the two processes, or, if the other process has stopped, wait until its ` +
+      `another process runs as broker ${refusal.brokerId}; give each process a different node.id; if the other process has already stopped, wait until its ` +
       'session times out'
     );
   if (type === 'unsupported-feature-level')

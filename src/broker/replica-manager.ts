@@ -296,7 +296,10 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
   #addReplica({ key, placedAt }: ReplicaLogId): HostedReplica {
     const name = topicIdPartitionText(key);
     if (this.#replicas.has(name))
-      throw new FaultError('two folders contain logs of the same replica; move one of them away', { ...key, placedAt });
+      throw new FaultError('two folders contain logs of the same replica; move one folder out of the data folder', {
+        ...key,
+        placedAt,
+      });
     const state = { driver: undefined, operation: undefined, isRemoved: false, hasFailed: false };
     const replica: HostedReplica = { key, placedAt, ...state };
     this.#replicas.set(name, replica);
@@ -374,7 +377,10 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
       onBug: this.#options.onFatal,
     });
     if (!opened.ok)
-      throw new FaultError('a log was written by a newer release; start that release', { ...key, ...opened.problem });
+      throw new FaultError('a log was written by a newer release of Odradek; run the newer release', {
+        ...key,
+        ...opened.problem,
+      });
     replica.driver = opened.value;
     if (replica.closed !== undefined) {
       eventLog.emit('info', logCloseReasons[replica.closed.reason].reopened, { ...key });

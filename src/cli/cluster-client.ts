@@ -172,7 +172,7 @@ export function failureOf({ code, message, facts, mayHaveHappened }: OdradekErro
     return {
       exit: 'failed',
       message: `the server at ${String(endpoint)} does not support this command`,
-      hint: `${wrongNodeHint};\nor this port is for connections between nodes, and the command needs the API port of the node, such as 7091`,
+      hint: `${wrongNodeHint};\nor this port may be for connections between nodes: use the API port of the node, such as 7091`,
     };
   const exit = exitOf(code);
   const next = code === 'unreadable-reply' ? wrongNodeHint : hintOf(exit, options);

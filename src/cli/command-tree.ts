@@ -53,24 +53,24 @@ export function commandTree(terminal: Terminal): Command {
     .helpCommand('help [command]', 'Print the help of a command')
     .option(
       '-b, --brokers <list>',
-      'Nodes to connect to, HOST:PORT[,HOST:PORT...] (env: ODRADEK_BROKERS; default: the cluster at the ports 7081-7083 and 7091-7093 of this machine, if only one cluster runs there)',
+      'Nodes to connect to, HOST:PORT[,HOST:PORT...] (env: ODRADEK_BROKERS; default: ports 7081-7083 and 7091-7093 on this machine, if only one cluster uses these ports)',
     )
     .option('--context <name>', 'Context of the cluster to connect to; see `odradek context`')
     .option(
       '--cert <file>',
-      'Connect with TLS and this PEM file, which contains a private key and its certificate (env: ODRADEK_CERT)',
+      'Connect with TLS; authenticate with the private key and certificate in this PEM file (env: ODRADEK_CERT)',
     )
     .option(
       '--ca <file>',
-      'Connect with TLS to nodes whose certificate is from this CA (env: ODRADEK_CA; default: the CA in the file of --cert)',
+      'Connect with TLS; trust node certificates from this CA (env: ODRADEK_CA; default: the CA in the --cert file)',
     )
     .option(
       '--user <name>',
-      'Connect with TLS, this user name and the password in ODRADEK_PASSWORD (env: ODRADEK_USER)',
+      'Connect with TLS; log in as this user with the password in ODRADEK_PASSWORD (env: ODRADEK_USER)',
     )
     .option(
       '--token-file <file>',
-      'Connect with TLS and the token (JWT) in this file (env: ODRADEK_TOKEN_FILE, or the token itself in ODRADEK_TOKEN)',
+      'Connect with TLS; authenticate with the token (JWT) in this file (env: ODRADEK_TOKEN_FILE, or the token itself in ODRADEK_TOKEN)',
     )
     .option('-o, --output <format>', 'Output format: table, wide, json, ndjson, yaml or name', 'table')
     .option(
@@ -167,7 +167,7 @@ function addTopicCommands(root: Command, terminal: Terminal): void {
     .addOption(replicationFactor())
     .option('-c, --config <name=value>', 'Set a config of the topic; repeat the option for more configs', collect)
     .option(...assignment, collect)
-    .option('--if-not-exists', 'Succeed if the topic exists, even with other partitions or configs')
+    .option('--if-not-exists', 'Succeed if the topic exists, even if its partitions or configs differ')
     .option(...dryRun)
     .action(remoteAction(terminal, 'createTopic'));
   topic.command('list').description('List all topics').action(remoteAction(terminal, 'listTopics'));
@@ -228,7 +228,7 @@ function addPartitionCommands(root: Command, terminal: Terminal): void {
     )
     .option(
       '--unclean',
-      'Elect any replica as the leader of a partition without a leader; records that this replica does not have are lost',
+      'If a partition has no leader, allow any replica to become the leader; records that the new leader does not have are lost',
     )
     .option(...yes)
     .option(...dryRun)
@@ -245,13 +245,13 @@ function addPartitionCommands(root: Command, terminal: Terminal): void {
   partition
     .command('balance')
     .description(
-      'Move replicas until they are spread evenly over the brokers and racks; without this command, the cluster moves them after auto.replica.rebalance.delay.ms',
+      'Move replicas until they are spread evenly over the brokers and racks; without this command, the cluster balances the replicas after auto.replica.rebalance.delay.ms',
     )
     .option(...plan)
     .action(remoteAction(terminal, 'balancePartitions'));
   partition
     .command('moves')
-    .description('List the moves in progress, with their copy rates and the condition that each move waits for')
+    .description('List the moves in progress, with their copy rates and what each move is waiting for')
     .action(remoteAction(terminal, 'listMoves'));
 }
 
@@ -261,12 +261,9 @@ function addRecordCommands(root: Command, terminal: Terminal): void {
     .description('Write each line of the input as a record, without its line break')
     .option(
       '-p, --partition <number>',
-      'Write all records to this partition (default: the key of a record selects its partition; for records without a key, the partition changes after each batch)',
+      'Write all records to this partition (default: chosen by the record key; for records without a key, the partition changes after each batch)',
     )
-    .option(
-      '--keep-partitions',
-      'Write each record to the partition that its input line contains (for --format ndjson)',
-    )
+    .option('--keep-partitions', 'Write each record to the partition given in its input line (for --format ndjson)')
     .option(
       '-f, --format <format>',
       'Input format: lines (each line is a value; a line ends with LF or CR LF) or ndjson (the output of `odradek consume -o ndjson`)',
@@ -275,10 +272,7 @@ function addRecordCommands(root: Command, terminal: Terminal): void {
     .option('-k, --key <text>', 'Key of all records')
     .option('--key-separator <text>', 'Text between the key and the value in each line')
     .option('-H, --header <name=value>', 'Add a header to all records; repeat the option for more headers', collect)
-    .option(
-      '--tombstone',
-      'Write one tombstone, which is a record without a value that deletes its key; the command reads no input',
-    )
+    .option('--tombstone', 'Write one tombstone (a record without a value) to delete a key; the command reads no input')
     .option(...compression)
     .option(
       '--acks <mode>',
@@ -291,7 +285,7 @@ function addRecordCommands(root: Command, terminal: Terminal): void {
     .description('Print the records of a topic')
     .option(
       '--from <position>',
-      'First record: start, end, an offset such as 700, -10 (the last ten), @2026-01-31T12:00 or @-1h (one hour ago); FROM:UNTIL prints a range; with --group: start or end, only for partitions without a committed offset (default: start)',
+      'First record: start, end, an offset such as 700, -10 (the last ten), @2026-01-31T12:00 or @-1h (one hour ago); FROM:UNTIL prints a range; with --group, only start or end is allowed, and applies to partitions without a committed offset (default: start)',
     )
     .option('-n, --limit <count>', 'Stop after this number of records')
     .option('-p, --partition <number>', 'Read this partition only')
@@ -301,7 +295,7 @@ function addRecordCommands(root: Command, terminal: Terminal): void {
     .action(remoteAction(terminal, 'consume'));
   root
     .command('search <topic> [text]')
-    .description('Print the records of a topic whose key, value or headers contain a text')
+    .description('Search a topic for records that contain a text in their key, value or headers')
     .option('-k, --key <text>', 'Print only records with this key')
     .option('-H, --header <name=value>', 'Print only records with this header; NAME alone matches any value')
     .option('--from <position>', 'First record to search, or a range FROM:UNTIL, as for `odradek consume`', 'start')
@@ -311,10 +305,7 @@ function addRecordCommands(root: Command, terminal: Terminal): void {
   root
     .command('copy <source> <target>')
     .description('Copy the records of a topic to another topic, with their keys, headers, timestamps and partitions')
-    .option(
-      '--to <cluster>',
-      'Cluster of the target: HOST:PORT[,HOST:PORT...] or a context (default: the same cluster)',
-    )
+    .option('--to <cluster>', 'Target cluster: HOST:PORT[,HOST:PORT...] or a context (default: the same cluster)')
     .option('-f, --follow', 'Continue with new records until ctrl-C')
     .option(...compression)
     .addHelpText('after', '\nTo continue an interrupted copy, run the same command again.')
@@ -364,7 +355,7 @@ function addGroupCommands(root: Command, terminal: Terminal): void {
     .action(remoteAction(terminal, 'exportGroup'));
   group
     .command('import <name>')
-    .description('Set the committed offsets of a consumer group to the JSON lines on stdin')
+    .description('Set the committed offsets of a consumer group from JSON lines on stdin')
     .option(...resetMembers)
     .option(...offsetsDryRun)
     .action(remoteAction(terminal, 'importGroup'));
@@ -410,7 +401,7 @@ function addBrokerCommands(root: Command, terminal: Terminal): void {
   broker
     .command('remove <id>')
     .description(
-      'Remove a broker from the cluster if the broker has no replicas; a running process of the broker stops',
+      'Remove a broker that has no replicas from the cluster; if the broker is still running, its process stops',
     )
     .option('--if-exists', 'Succeed if the broker is not registered')
     .option(...yesUnneeded)
@@ -444,13 +435,11 @@ function addClusterCommands(root: Command, terminal: Terminal): void {
 
   cluster
     .command('upgrade')
-    .description(
-      'Compare the release of each node with the release of this command, and print the next step of an upgrade',
-    )
+    .description('Compare the release of each node with the release of this CLI, and print the next step of an upgrade')
     .option('--to <release>', 'Release that all nodes should run, for example the previous release to undo an upgrade')
     .option(
       '--finish',
-      'Raise the feature levels after all nodes run the new release; afterwards, nodes of the previous release cannot start',
+      'Raise the feature levels after all nodes run the new release; afterwards, a node cannot start with the previous release',
     )
     .action(remoteAction(terminal, 'upgradeCluster'));
 
@@ -554,7 +543,7 @@ function addQuorumCommands(root: Command, terminal: Terminal): void {
     .action(remoteAction(terminal, 'transferLeadership'));
   quorum
     .command('shell [words...]')
-    .description('Browse the metadata with the commands ls, cat and cd (default: read these commands from the input)')
+    .description('Browse the metadata with the commands ls, cat and cd (default: read the commands from stdin)')
     .action(remoteAction(terminal, 'runShell'));
 }
 
@@ -564,7 +553,7 @@ function addCaCommands(security: Command, terminal: Terminal): void {
   security
     .command('replace-ca')
     .description(
-      'Create another CA that signs all later certificates; certificates of the previous CA stay valid until remove-old-ca',
+      'Create a new CA that signs all future certificates; certificates from the previous CA stay valid until you run remove-old-ca',
     )
     .option(...securityFolder)
     .action(async (options: FolderOption) => {
@@ -584,11 +573,11 @@ function addCaCommands(security: Command, terminal: Terminal): void {
 function addSecurityCommands(root: Command, terminal: Terminal): void {
   const security = root
     .command('security')
-    .description('Create the certificates with which nodes and clients connect to a cluster');
+    .description('Create the certificates that nodes and clients use to connect to a cluster');
   security
     .command('init <hosts...>')
     .description(
-      'Create a CA for a new cluster, and the certificates of node 1, which is this machine; HOSTS are the addresses of the first voters, beginning with this machine',
+      'Create the CA of a new cluster and the certificates of node 1 (this machine); HOSTS are the addresses of the first voters, with this machine first',
     )
     .option(...securityFolder)
     .action(async (hosts: readonly string[], options: FolderOption) => {
@@ -598,7 +587,7 @@ function addSecurityCommands(root: Command, terminal: Terminal): void {
   security
     .command('invite <id> [host]')
     .description(
-      'Print a command that creates the certificate of another node, and wait until you have run the printed command on the machine of that node',
+      'Invite another node: print a `join` command that creates its certificate, and wait until you run that command on the invited machine',
     )
     .option(
       '--listen <endpoint>',
@@ -619,7 +608,7 @@ function addSecurityCommands(root: Command, terminal: Terminal): void {
     });
   security
     .command('node <id> [host]')
-    .description('Create the certificate of a node that cannot run `join`, such as a container')
+    .description('Create the certificate of a node that cannot run `join`, such as a node in a container')
     .option(...securityFolder)
     .action(async (id: string, host: string | undefined, options: FolderOption) => {
       const { addNode } = await import('./security/security.ts');
@@ -645,8 +634,8 @@ function addAccessCommands(root: Command, terminal: Terminal): void {
   user.command('list').description('List the users that have a password').action(remoteAction(terminal, 'listUsers'));
   user
     .command('set <name>')
-    .description('Create a new password for a user and print it; connections with the old password end')
-    .option('--password-stdin', 'Read the new password from the input (default: random)')
+    .description('Create a new password for a user and print it; connections that used the old password are closed')
+    .option('--password-stdin', 'Read the new password from stdin (default: a random password)')
     .action(remoteAction(terminal, 'setPassword'));
   user
     .command('delete <name>')
@@ -655,7 +644,9 @@ function addAccessCommands(root: Command, terminal: Terminal): void {
     .action(remoteAction(terminal, 'deleteUser'));
   user
     .command('limit <name>')
-    .description('Replace the limits of a user on each broker (* stands for all users without limits of their own)')
+    .description(
+      'Replace the limits of a user; the limits apply per broker (* stands for all users without limits of their own)',
+    )
     .option('--produce <size>', 'Maximum bytes per second to write, such as 10MiB (default: no limit)')
     .option('--consume <size>', 'Maximum bytes per second to read, such as 10MiB (default: no limit)')
     .option('--requests <number>', 'Maximum requests per second (default: no limit)')
@@ -729,11 +720,11 @@ function addVerifyAndBench(root: Command, terminal: Terminal): void {
   verify
     .command('check <history>')
     .description(
-      'Check a history file for lost, duplicated or reordered records; the file contains requests and responses of Odradek or of another log broker',
+      'Check a history file for lost, duplicated or reordered records; the history can come from Odradek or from another log broker',
     )
     .option(
       '--to-the-end',
-      'Also report acknowledged records that were never read; requires that clients read every partition to its end after the last write',
+      'Also report acknowledged records that were never read; use only if clients read every partition to its end after the last write',
     )
     .action(async (path: string, options: { toTheEnd?: boolean }, command: Command) => {
       const { checkHistory } = await import('./tools/verify-log.ts');
@@ -819,9 +810,7 @@ function addToolCommands(root: Command, terminal: Terminal): void {
 function addContextCommands(root: Command, terminal: Terminal): void {
   const context = root
     .command('context')
-    .description(
-      'Manage contexts; a context is the name of a cluster, and commands accept this name instead of endpoints',
-    );
+    .description('Manage contexts: named clusters that commands can use instead of endpoints');
   const load = () => import('./tools/contexts.ts');
   context
     .command('list')
@@ -829,10 +818,10 @@ function addContextCommands(root: Command, terminal: Terminal): void {
     .action(async (_options: unknown, command: Command) => (await load()).listContexts(terminal, outputOf(command)));
   context
     .command('add <name> <brokers>')
-    .description('Add or change a context for the cluster with the nodes HOST:PORT[,HOST:PORT...]')
+    .description('Add or change a context; write the brokers as HOST:PORT[,HOST:PORT...]')
     .addHelpText(
       'after',
-      '\nThe context also stores the certificates of the options --cert and --ca, the user name and the password, and\nthe path of --token-file.',
+      '\nThe context also stores the certificates from --cert and --ca, the user name, the password, and\nthe path of --token-file.',
     )
     .action(async (name: string, endpoints: string, _options: unknown, command: Command) =>
       (await load()).addContext(terminal, { name, endpoints }, command.optsWithGlobals<WrittenOptions>()),
@@ -855,7 +844,7 @@ function addContextCommands(root: Command, terminal: Terminal): void {
 function addCompletion(root: Command, terminal: Terminal): void {
   root
     .command('completion <shell>')
-    .description('Print a script that completes commands and topics in bash, zsh or fish')
+    .description('Print a bash, zsh or fish completion script for commands and topics')
     .addHelpText('after', '\nAdd this line to ~/.bashrc:  source <(odradek completion bash)')
     .action(async (shell: string) => {
       const { completionScript } = await import('./tools/completion.ts');

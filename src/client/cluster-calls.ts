@@ -81,7 +81,7 @@ export class ClusterCalls {
   constructor(context: ClusterCallsContext) {
     this.#context = context;
     this.#outages = new OutageLog(context, {
-      warning: 'a call to the cluster fails; the client keeps trying',
+      warning: 'a call to the cluster is failing; the client keeps trying',
       recovery: 'a call to the cluster succeeds again',
     });
   }

@@ -98,7 +98,7 @@ export class Deadline {
     if (!this.#hasExpired && !isLateChange) return undefined;
     const mayHaveHappened = latest?.mayHaveHappened ?? false;
     if (this.#signal?.aborted === true) {
-      const message = `could not ${this.operation}: the signal of the caller aborted the call`;
+      const message = `could not ${this.operation}: the AbortSignal was aborted`;
       return new OdradekError({ code: 'aborted', message, mayHaveHappened, cause: this.#signal.reason });
     }
     const reason = latest === undefined ? '' : `: ${latest.message}`;

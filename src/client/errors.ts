@@ -16,7 +16,7 @@ export const clientErrorCodes = {
     action: 'retry-same',
     meaning: 'The buffer of the producer is full, so the producer does not send the record.',
   },
-  aborted: { action: 'retry-same', meaning: "The caller's signal aborted the call before it had any effect." },
+  aborted: { action: 'retry-same', meaning: 'The AbortSignal was aborted before the call had any effect.' },
   closed: { action: 'fix-request', meaning: 'The program has closed the client, the producer or the consumer.' },
   'records-missing': { action: 'report', meaning: 'Records were deleted or lost before this consumer read them.' },
   undecodable: {
@@ -117,7 +117,7 @@ export function connectHint(brokers: readonly string[], reason: string): string 
   const isLocal = brokers.some((endpoint) => /^(localhost|127\.|\[::1\])/.test(endpoint));
   const start = isLocal
     ? 'start a cluster with `npx odradek dev` (port 7091) or `make quorum` (ports 7081 to 7083)'
-    : 'check the address, and whether the node runs';
+    : 'check that the address is correct and that the node is running';
   return brokers.length > 1 ? start : `${start}; if the cluster has several nodes, list the addresses of all nodes`;
 }
 
@@ -191,7 +191,7 @@ export function errorOfPartition(
 export function unreadableReply(why: string, { method, endpoint, isChange }: FailedCall): OdradekError {
   return new OdradekError({
     code: 'unreadable-reply',
-    message: `cannot decode the reply of ${endpoint} to ${method} (${why}); the node may run a different release than the client`,
+    message: `cannot decode the ${method} reply from ${endpoint} (${why}); the node may run a different release than the client`,
     mayHaveHappened: isChange,
     facts: { endpoint, method },
   });

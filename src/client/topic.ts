@@ -257,7 +257,7 @@ export function encoderOf(nameOrTopic: string | TypedTopic): (record: RecordToSe
   if (!isTypedTopic(nameOrTopic))
     throw new OdradekError({
       code: 'invalid-request',
-      message: `the topic is ${describeValue(nameOrTopic)}; the first argument is the topic, and the second one is the data, such as send('orders', { key: 'u1', value: 'a coat' }) or sendMany('orders', records)`,
+      message: `the topic is ${describeValue(nameOrTopic)}; pass the topic first and the data second, such as send('orders', { key: 'u1', value: 'a coat' }) or sendMany('orders', records)`,
     });
   const { name, key, value } = nameOrTopic;
   const encode = (field: 'key' | 'value', serde: Serde<unknown>, given: unknown): FieldToWrite => {
@@ -265,7 +265,7 @@ export function encoderOf(nameOrTopic: string | TypedTopic): (record: RecordToSe
       return serde.encode(given);
     } catch (cause) {
       const why = cause instanceof Error ? cause.message : String(cause);
-      const message = `cannot send a record to ${name}: its ${field} does not have the type that the topic defines: ${why}`;
+      const message = `cannot send a record to ${name}: the record ${field} does not have the type that the topic defines: ${why}`;
       throw new OdradekError({ code: 'invalid-request', message, facts: { topic: name, field }, cause });
     }
   };

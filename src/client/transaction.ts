@@ -80,7 +80,7 @@ class CollectedTransaction {
 
   #checkOpen(): void {
     if (!this.#isOver) return;
-    const message = 'the function of the transaction has ended; await all work within this function';
+    const message = 'the transaction callback has already ended; await all work inside the callback';
     throw new OdradekError({ code: 'closed', message });
   }
 }
@@ -224,7 +224,7 @@ export class TransactionSender implements ClientMember {
     const topicId = this.#client.metadata.view.findTopic(topic)?.topicId;
     const at = batches.findIndex((batch) => batch.topicId === topicId && batch.partition === partition);
     const batch = batches[at];
-    const message = `the transaction expects an end offset of partition ${partition} of ${topic}, but has no record for it`;
+    const message = `the transaction has an expected end offset for partition ${partition} of ${topic}, but writes no record to that partition`;
     if (batch === undefined) throw new OdradekError({ code: 'invalid-request', message });
     batches[at] = { ...batch, expectedEndOffset: offset };
   }

@@ -241,7 +241,7 @@ export class Driver<Event extends object, Effect extends object> {
     }
     lane.waiting ??= new RingQueue(this.#effectsMax);
     this.#effectsInLanes += 1;
-    assert(this.effectsInFlight <= this.#effectsMax, 'a core must not exceed its limit of effects in flight', {
+    assert(this.effectsInFlight <= this.#effectsMax, 'a core must not have more effects in flight than its limit', {
       lane: name,
     });
     const queued = lane.waiting.push(effect);
@@ -256,7 +256,7 @@ export class Driver<Event extends object, Effect extends object> {
       return false;
     }
     this.#effectsRunning += 1;
-    assert(this.effectsInFlight <= this.#effectsMax, 'a core must not exceed its limit of effects in flight');
+    assert(this.effectsInFlight <= this.#effectsMax, 'a core must not have more effects in flight than its limit');
     outcome.then(
       (event) => {
         this.#ended(lane, event);

@@ -198,7 +198,7 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
   }
 
   step(event: CoordinatorEvent): readonly CoordinatorEffect[] {
-    assert(!this.#isOver, 'a replaced coordinator must not get events', { type: event.type });
+    assert(!this.#isOver, 'a coordinator must not receive events after it was replaced', { type: event.type });
     this.#effects = [];
     if (!this.#hasBegun) this.#start(event);
     this.#handle(event);

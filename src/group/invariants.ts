@@ -17,7 +17,7 @@ export function assertGroupInvariants(table: GroupTable): void {
     const memberCount = countMembers(group);
     assert(
       (state?.emptySinceMs === undefined) === memberCount > 0,
-      'G9: only an empty group may store the time at which it became empty',
+      'G9: `emptySinceMs` must be set if and only if the group is empty',
       () => {
         return { groupId, facts: state, memberCount };
       },
@@ -36,7 +36,7 @@ export function assertEpochGrows(before: GroupState, after: GroupState): void {
     Array.from(members.values(), ({ ownedAssignment }) => ownedAssignment.join()).sort();
   assert(
     earlier.protocol === later.protocol && assignments(earlier).join(' ') === assignments(later).join(' '),
-    'G14: a generation must have one assignment',
+    'G14: the protocol and the assignment must not change within a generation',
     { before, after },
   );
 }
@@ -91,7 +91,7 @@ function assertEpochs({ groupId, state, members }: Group): void {
       const sinceEpoch = owned.get(topicId)?.get(partition) ?? Infinity;
       assert(
         sinceEpoch <= epoch && hasPartition(owned, topicId, partition),
-        'G3: the epoch in which a member got a partition must not be greater than the epoch of the member',
+        'G3: the assignment epoch of a partition must not be higher than the epoch of the member that owns it',
         { groupId, memberId, sinceEpoch },
       );
     }

@@ -187,7 +187,11 @@ function checkLimits(
   if (isNew && (group?.members.size ?? 0) >= limits.membersPerGroupMax)
     return limitReached(limits, 'membersPerGroupMax');
   if (spec.topics.flatMap((topic) => regexIn(topic) ?? []).some((regex) => isTooComplex(topics, regex)))
-    return { type: 'invalid', field: 'member.topics', why: 'is too complex for the topic names of this cluster' };
+    return {
+      type: 'invalid',
+      field: 'member.topics',
+      why: 'contains a regular expression that is too complex to match against the topic names of this cluster',
+    };
   const partitions = matchTopics(topics, spec.topics).reduce((total, { partitionCount }) => total + partitionCount, 0);
   if (partitions > limits.partitionsPerGroupMax) return limitReached(limits, 'partitionsPerGroupMax');
   return undefined;

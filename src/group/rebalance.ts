@@ -103,7 +103,7 @@ export function reconcile(edit: GroupEdit, groupId: GroupId, memberId: MemberId)
     // With a new epoch, the coordinator cannot mistake an earlier heartbeat for the confirmation of this revocation.
     assert(
       epoch > member.epoch,
-      'G4: a partition must be revoked in a later epoch than the epoch of its assignment',
+      'G4: the epoch that revokes a partition must be higher than the epoch that assigned it',
       () => {
         return { groupId, memberId, epoch, memberEpoch: member.epoch };
       },

@@ -203,7 +203,7 @@ class Parser {
     // Flags that stand alone, such as (?i), apply until the end of the enclosing group.
     if (flags?.[3] === ')') return (next) => next;
     if (flags === undefined && this.#take(/\?P?<\w+>/y) === undefined && this.#take(/\?/y) !== undefined)
-      throw new SyntaxProblem('contains an unknown kind of group after (?');
+      throw new SyntaxProblem('contains an unknown type of group after "(?"');
     this.#nesting += 1;
     if (this.#nesting > nestingMax) throw new SyntaxProblem(`contains more than ${nestingMax} nested groups`);
     const part = this.#choice();

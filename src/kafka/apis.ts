@@ -90,6 +90,6 @@ export function refuseVersion(
     const response = { errorCode: kafkaErrors.unsupportedVersion, apiKeys: keysWithoutLogin };
     return { type: 'response', ownedParts: encodeResponse(apiVersionsApi, { version: 0, correlationId }, response) };
   }
-  const why = `${api.name} version ${version} is not supported; the versions are ${lowest} to ${highest}`;
+  const why = `${api.name} version ${version} is not supported; the supported versions are ${lowest} to ${highest}`;
   return { type: 'invalid', why };
 }

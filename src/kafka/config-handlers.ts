@@ -376,7 +376,7 @@ export function readChanges(
     if (fixed !== undefined && value !== undefined && value !== fixed)
       return refused(
         invalidConfig(
-          `the config ${name} can only be ${fixed}, because Odradek does not have the function of this config`,
+          `the config ${name} can only be ${fixed}, because Odradek does not have the feature that this config controls`,
         ),
       );
     // Deleting an unknown config succeeds, because the config has no value anyway.

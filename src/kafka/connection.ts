@@ -146,7 +146,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
 
   #closeIfAnonymous(): void {
     this.#node.anonymous.delete(this);
-    if (this.#isAnonymous) this.#close(statusOf('unauthenticated', 'the client has not logged in in time'));
+    if (this.#isAnonymous) this.#close(statusOf('unauthenticated', 'the client did not log in before the timeout'));
   }
 
   #connectAs(identity: Identity): string | undefined {
@@ -173,7 +173,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     if (this.#isAnonymous && ownedMessage.length > loginBytesMax)
       return this.#failRequest(
         'login',
-        `a request before the login has ${ownedMessage.length} bytes; the maximum is ${loginBytesMax}`,
+        `the request has ${ownedMessage.length} bytes; before login, the maximum is ${loginBytesMax}`,
       );
     if (this.#isAnonymous) this.#requestsBeforeLogin += 1;
     if (this.#requestsBeforeLogin > loginRequestsMax)
@@ -361,7 +361,7 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   #onFault({ served }: OpenRequest, fault: unknown): void {
     if (fault instanceof InvariantError) return this.#node.onBug(fault);
     const facts = { api: served.api.name, peer: this.#incoming.peer, fault };
-    this.#node.eventLog.emit('error', 'a Kafka request failed; the node closes its connection', facts);
+    this.#node.eventLog.emit('error', 'a Kafka request failed; the node closes the connection to the client', facts);
     this.#close(statusOf('internal', 'a request failed because of an internal error'));
   }
 

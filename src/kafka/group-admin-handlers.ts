@@ -155,7 +155,7 @@ async function describeClassicGroup(call: KafkaCall, groupId: string): Promise<C
   const isMissing = found.ok ? isConsumerGroup(found.value.group) : found.problem.refusal?.type === 'group-not-found';
   if (isMissing && call.version < notFoundErrorFrom) return { ...row, errorCode: kafkaErrors.none };
   if (isMissing) {
-    const errorMessage = `group ${groupId} with the classic protocol does not exist`;
+    const errorMessage = `there is no group ${groupId} that uses the classic protocol`;
     return { ...row, errorCode: errorCodes['group-not-found'].code, errorMessage };
   }
   if (!found.ok) return { ...row, errorCode: found.problem.code };
@@ -211,7 +211,7 @@ async function describeConsumerGroup(call: KafkaCall, groupId: string): Promise<
   if (!broker.ok) return { ...row, errorCode: broker.problem.code };
   if (isConsumerGroup(found.value.group))
     return { ...consumerGroupRow(call, broker.value.image, found.value), groupId };
-  const errorMessage = `group ${groupId} with the consumer protocol does not exist`;
+  const errorMessage = `there is no group ${groupId} that uses the consumer protocol`;
   return { ...row, errorCode: errorCodes['group-not-found'].code, errorMessage };
 }
 

@@ -109,7 +109,7 @@ async function findCoordinators(
     if (!image.ok) return noCoordinator(key, retry, image.problem.message);
     const leader = findCoordinatorPartition(image.value, groupId.value)?.leader;
     const broker = findKafkaBroker(call, image.value, leader);
-    if (broker === undefined) return noCoordinator(key, retry, 'no broker with a Kafka listener coordinates the group');
+    if (broker === undefined) return noCoordinator(key, retry, 'the group has no coordinator with a Kafka listener');
     const { nodeId, host, port } = broker;
     return { key, nodeId, host, port, errorCode: kafkaErrors.none, errorMessage: null };
   });
@@ -126,7 +126,7 @@ async function findTransactionCoordinators(
     const leader = findTransactionCoordinator(image.value, key)?.leader;
     const broker = findKafkaBroker(call, image.value, leader);
     if (broker === undefined)
-      return noCoordinator(key, retry, 'no broker with a Kafka listener coordinates the transactions');
+      return noCoordinator(key, retry, 'the transactional id has no coordinator with a Kafka listener');
     const { nodeId, host, port } = broker;
     return { key, nodeId, host, port, errorCode: kafkaErrors.none, errorMessage: null };
   });
@@ -260,7 +260,7 @@ function findHeartbeatProblem({ version }: KafkaCall, request: ConsumerHeartbeat
  * learn their names.
  */
 const subscriptionDenied =
-  'the client has no permission to describe all topics of the subscription; ask an administrator to add an ACL';
+  'the client lacks permission to describe at least one subscribed topic; ask an administrator to add an ACL';
 
 async function consumerHeartbeat(
   call: KafkaCall,

@@ -112,9 +112,9 @@ export class MessageReader {
     for (let shift = 0; shift < 35; shift += 7) {
       const byte = this.#byte(this.skip(1));
       value += (byte & 0x7f) * 2 ** shift;
-      if (byte < 0x80) return value < 2 ** 32 ? value : this.fail('is a variable-length number beyond 32 bits');
+      if (byte < 0x80) return value < 2 ** 32 ? value : this.fail('is a varint that does not fit into 32 bits');
     }
-    return this.fail('is a variable-length number with more than 5 bytes');
+    return this.fail('is a varint with more than 5 bytes');
   }
 
   /** Returns a part of the message without copying it. */
@@ -125,14 +125,14 @@ export class MessageReader {
 
   text(byteCount: number): string {
     if (byteCount > textBytesMax)
-      this.fail(`is a text of ${byteCount} bytes, but the maximum is ${textBytesMax} bytes`);
+      this.fail(`is a string of ${byteCount} bytes, but the maximum is ${textBytesMax} bytes`);
     const start = this.skip(byteCount);
     const short = byteCount <= shortTextBytes ? this.#asciiText(start, start + byteCount) : undefined;
     if (short !== undefined) return short;
     const text = this.#utf8Text(start, start + byteCount);
     if (text.length > longTextLength) this.#longTextCount += 1;
     if (this.#longTextCount > longTextsMax)
-      this.fail(`the message has more than ${longTextsMax} texts that are longer than ${longTextLength} characters`);
+      this.fail(`the message has more than ${longTextsMax} strings that are longer than ${longTextLength} characters`);
     return text;
   }
 

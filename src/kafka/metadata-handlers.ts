@@ -83,7 +83,7 @@ export const metadataApis: readonly ServedApi[] = [
           request.endpointType === controllerEndpoint
             ? kafkaErrors.mismatchedEndpointType
             : kafkaErrors.unsupportedEndpointType,
-        errorMessage: 'this is the endpoint of a broker; use the endpoint type 1',
+        errorMessage: 'the request was sent to a broker endpoint; use endpoint type 1 (broker)',
         clusterId: '',
         brokers: [],
       };

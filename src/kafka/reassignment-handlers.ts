@@ -86,7 +86,7 @@ function readChange(
   if (!allowsOtherFactor && ids.length !== count)
     return refused({
       error: 'invalid-replication-factor',
-      message: `the partition has ${count} replicas, and the request does not allow a change of this number`,
+      message: `the partition has ${count} replicas, and the request does not allow a change of the replication factor`,
     });
   return ok({ partition, brokerIds: ids });
 }

@@ -162,7 +162,7 @@ function list<Value>(elements: ScalarType): (versions: string) => Plain<readonly
 
 function parseVersions(text: string): VersionRange {
   const match = /^(\d+)(\+|-(\d+))?$/.exec(text);
-  assert(match !== null, 'the notation for versions must be 3+, 0-8 or 4', { text });
+  assert(match !== null, 'a version range must have a form such as 3+, 0-8 or 4', { text });
   const from = Number(match[1]);
   if (match[2] === '+') return { from, to: Infinity };
   return { from, to: match[3] === undefined ? from : Number(match[3]) };

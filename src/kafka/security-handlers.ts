@@ -47,7 +47,7 @@ const securityErrors = {
 
 const noAccessControl = {
   errorCode: kafkaErrors.securityDisabled,
-  errorMessage: 'this listener has no certificates, so every client may send every request',
+  errorMessage: 'access control is off, because this listener has no certificates',
 } as const;
 
 /** In a filter for ACLs, this number selects all values of a field. */
@@ -92,8 +92,10 @@ function aclOf(row: AclRow): Result<Acl, ApiProblem> {
     return refused(invalid(`the principal ${principal} does not begin with User:`));
   const isPrefix = resourcePatternType === prefixedPattern;
   if ((!isPrefix && resourcePatternType !== literalPattern) || (resourceName.endsWith('*') && resourceName !== '*'))
-    return refused(invalid('the pattern type must be LITERAL or PREFIXED, and only the name * can end with *'));
-  if (resourceName === '') return refused(invalid('the name of the resource is empty; the name * selects all names'));
+    return refused(
+      invalid('the pattern type must be LITERAL or PREFIXED; the name must not end with "*" unless it is exactly "*"'),
+    );
+  if (resourceName === '') return refused(invalid('the name of the resource is empty; to match all names, use "*"'));
   if (resource === 'topic' && isPrefix && selectsOnlyKafkaName(resourceName))
     return refused(invalid(`the prefix ${resourceName} selects internal topics; use their complete names`));
   const name = resource === 'topic' && !isPrefix ? nameFromKafka(resourceName) : resourceName;
@@ -342,7 +344,7 @@ async function alterQuotas(
 }
 
 const unsupportedQuota = invalid(
-  `a quota applies to a user, and has the limits ${Object.keys(quotaKeys).join(' and ')} in bytes per second`,
+  `only user quotas are supported, with the keys ${Object.keys(quotaKeys).join(' and ')} (in bytes per second)`,
 );
 
 const lifetimeMsMax = 2 ** 31 - 1;

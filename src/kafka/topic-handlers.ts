@@ -112,7 +112,8 @@ async function createTopic(
   if (topic.assignments.length > 0 && (numPartitions !== notChosen || replicationFactor !== notChosen))
     return refused({
       error: 'invalid-request',
-      message: 'with assignments, the number of partitions and the replication factor must be -1',
+      message:
+        'if the request contains replica assignments, the number of partitions and the replication factor must be -1',
     });
   const byPartition = topic.assignments.toSorted((one, other) => one.partitionIndex - other.partitionIndex);
   if (byPartition.some(({ partitionIndex }, at) => partitionIndex !== at)) return refused(partitionsMissing);
@@ -150,7 +151,7 @@ async function createTopic(
 
 const partitionsMissing: ApiProblem = {
   error: 'invalid-replica-assignment',
-  message: 'the assignments must contain all partitions from 0 on, without gaps',
+  message: 'the partition numbers in the assignments must start at 0 and have no gaps',
 };
 
 function readAssignments(

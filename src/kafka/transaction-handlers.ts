@@ -86,7 +86,7 @@ export const transactionApis: readonly ServedApi[] = [
 export async function findTransactionsTopic(call: KafkaCall): Promise<Result<MetadataImage, string>> {
   const known = call.metadata.find();
   if (known.ok && !hasMetadataLevel(known.value.image, transactionsLevel))
-    return refused(`transactions need level ${transactionsLevel} of the feature metadata`);
+    return refused(`transactions need level ${transactionsLevel} of the feature "metadata"`);
   const image = await ensureTransactionsTopic(call.metadata, call.context);
   return image.ok ? image : refused(image.problem.message);
 }

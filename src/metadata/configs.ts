@@ -54,7 +54,7 @@ const definitions = [
     type: { type: 'boolean' },
     defaultValue: 'true',
     scopes: ['cluster'],
-    doc: 'Whether the leadership returns to the preferred leader, the first replica, when that replica is in sync again.',
+    doc: 'Whether leadership returns to the preferred leader (the first replica) when that replica is in sync again.',
   }),
   ofTopics({
     name: 'auto.replica.rebalance.delay.ms',
@@ -67,7 +67,7 @@ const definitions = [
     name: 'cleanup.policy',
     type: { type: 'choice', choices: ['delete', 'compact', 'compact,delete', 'delete,compact', 'none'] },
     defaultValue: 'delete',
-    doc: 'Cleanup of old records: delete by age and size, compact to the latest record per key, both, or none.',
+    doc: 'How old records are removed: delete (by age and size), compact (keep the latest record per key), both, or none.',
   }),
   ofTopics({
     name: 'default.replication.factor',
@@ -87,7 +87,7 @@ const definitions = [
     name: 'durability',
     type: { type: 'choice', choices: ['flushed', 'replicated'] },
     defaultValue: 'flushed',
-    doc: 'When the leader acknowledges a record. flushed: when the record is on the disks of all in-sync replicas. replicated: when the record is in the memory of all in-sync replicas; a power failure of all these brokers loses the record.',
+    doc: 'When the leader acknowledges a record. flushed: when the record is on the disks of all in-sync replicas. replicated: when the record is in the memory of all in-sync replicas; the record is lost if all these brokers lose power.',
   }),
   ofTopics({
     name: 'group.consumer.heartbeat.interval.ms',

@@ -45,7 +45,7 @@ function findAclProblem({ user, resource, pattern }: Acl): string | undefined {
   if (pattern.length > aclPatternLengthMax) return `a pattern has more than ${aclPatternLengthMax} characters`;
   return /^[^*\p{Cc}]+\*?$|^\*$/u.test(pattern)
     ? undefined
-    : `the pattern ${JSON.stringify(pattern)} is invalid; use a name, the start of a name followed by *, or *`;
+    : `the pattern ${JSON.stringify(pattern)} is invalid; use a full name, a prefix followed by "*", or "*" alone`;
 }
 
 export function decideUpdateCredentials(
@@ -110,5 +110,5 @@ export function decideSetQuota(image: MetadataImage, { quota }: SetQuota): Decis
 }
 
 function invalidUserName(user: string): string {
-  return `${quoted(user)} is not a user name; use 1 to 64 letters, digits or characters of . _ @ -`;
+  return `${quoted(user)} is not a user name; use 1 to 64 characters: letters, digits and . _ @ -`;
 }

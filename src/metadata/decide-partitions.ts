@@ -173,7 +173,7 @@ export function decideElectLeaders(image: MetadataImage, command: ElectLeaders):
     return refused({
       type: 'invalid',
       field: 'topic',
-      why: 'an unclean election, or an election of some partitions, requires the name of the topic',
+      why: 'the topic name is required for an unclean election or for a list of partitions',
     });
   const found = command.topic && checkTopic(image, { topic: command.topic, expectedRevision: undefined });
   if (found?.ok === false) return found;

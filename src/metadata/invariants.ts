@@ -129,7 +129,7 @@ function assertPartition(image: MetadataImage, topic: TopicImage, number: number
   const ids = replicas.map(({ brokerId }) => brokerId);
   assert(
     ids.length > 0 && new Set(ids).size === ids.length,
-    'M11: a partition must have replicas on different brokers',
+    'M11: a partition must have at least one replica, and at most one per broker',
     facts,
   );
   for (const { brokerId, directory, placedAt } of replicas) {
@@ -145,7 +145,7 @@ function assertPartition(image: MetadataImage, topic: TopicImage, number: number
   }
   assert(
     inSync.length > 0 && new Set(inSync).size === inSync.length,
-    'M4: the in-sync replicas must never be empty',
+    'M4: the ISR must not be empty or contain duplicates',
     facts,
   );
   const areReplicas = [...inSync, ...eligible, ...failed].every((member) => ids.includes(member));
@@ -159,20 +159,20 @@ function assertPartition(image: MetadataImage, topic: TopicImage, number: number
   for (const member of [...inSync, ...eligible])
     assert(
       hasReplica(image, partition, member) || (inSync.length === 1 && member === inSync[0] && member !== leader),
-      'M17: a replica on a replaced disk must not lead or be in the ELR, and may be in sync only if no other replica is in sync',
+      'M17: a replica on a replaced disk must not be the leader or in the ELR; it may stay in the ISR only as the last member',
       facts,
     );
   const needed = inSyncNeeded(image, topic.topicId, partition);
   assert(
     eligible.length === 0 || inSync.length < needed,
-    'M13: the eligible leader replicas (ELR) must be empty while enough replicas are in sync for `min.insync.replicas`',
+    'M13: the ELR must be empty while the ISR satisfies `min.insync.replicas`',
     facts,
   );
   for (const member of inSync) {
     const isFenced = image.brokers.get(member)?.state === 'fenced';
     assert(
       !isFenced || inSync.length === 1,
-      'M4: a replica on a fenced broker may be in sync only if no other replica is in sync',
+      'M4: a replica on a fenced broker may stay in the ISR only as the last member',
       facts,
     );
   }
@@ -193,7 +193,7 @@ function assertReassignment(image: MetadataImage, partition: PartitionImage): vo
   const ids = replicas.map(({ brokerId }) => brokerId);
   assert(
     target.length > 0 && new Set(target).size === target.length && target.every((member) => ids.includes(member)),
-    'E5: the brokers in the target of a reassignment must have replicas',
+    'E5: the target of a reassignment must list one or more different brokers, each with a replica of the partition',
     facts,
   );
   assert(
@@ -202,7 +202,11 @@ function assertReassignment(image: MetadataImage, partition: PartitionImage): vo
     facts,
   );
   const originalCount = originalReplicas(partition).length;
-  assert(originalCount > 0, 'E3: a partition must have original replicas until its reassignment completes', facts);
+  assert(
+    originalCount > 0,
+    'E3: a partition must keep at least one original replica until its reassignment completes',
+    facts,
+  );
 }
 
 /** E1: checks that enough replicas are still in sync after a reassignment has removed replicas. */
@@ -221,7 +225,7 @@ function assertRemovedReplicas(
   const needed = Math.min(...images.map((image) => inSyncNeeded(image, topic.topicId, after)));
   assert(
     after.inSync.length >= Math.min(before.inSync.length, needed),
-    'E1: a reassignment must not lower the number of in-sync replicas below the number that writes need',
+    'E1: a reassignment must not shrink the ISR below the minimum size for writes',
     () => ({ topic: topic.name, before, after }),
   );
 }
@@ -290,7 +294,7 @@ function assertConfigs(image: MetadataImage): void {
   const groups = groupsWithConfigs(image);
   assert(
     groups.length === 0 || hasMetadataLevel(image, groupConfigsLevel),
-    'M18: configs of groups must be written only after their feature level is finalised',
+    'M18: group configs may be written only after their feature level is finalised',
   );
   for (const groupId of groups) keys.add(configKey({ scope: 'group', groupId }));
   for (const [key, values] of image.configs.entries())

@@ -70,7 +70,9 @@ export function completeReassignment(
   const { target } = reassignment;
   const isInTarget = (brokerId: BrokerId): boolean => target.includes(brokerId);
   const remaining = target.filter((brokerId) => inSync.includes(brokerId));
-  assert(remaining.length > 0, 'E1: a completed reassignment must leave an in-sync replica', () => ({ partition }));
+  assert(remaining.length > 0, 'E1: a partition must have an in-sync replica after its reassignment', () => ({
+    partition,
+  }));
   const leader = replicas.length > target.length ? findLeaderIn(image, partition, target) : before;
   return {
     replicas: target.flatMap((brokerId) => replicas.find((replica) => replica.brokerId === brokerId) ?? []),

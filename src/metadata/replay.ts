@@ -441,7 +441,7 @@ export class MetadataReplay {
     const leaderCount = broker.leaderCount + leaders;
     assert(
       replicaCount >= leaderCount && leaderCount >= 0,
-      'M12: a broker must not lead more partitions than it has replicas',
+      'M12: the leader count of a broker must be between 0 and its replica count',
       {
         brokerId,
       },

@@ -180,7 +180,9 @@ export class UncommittedImage {
     const at = this.#pending.findIndex((pending) => pending.batchId === batchId);
     if (at < 0) return [];
     const isIn = end.type === 'committed' && !end.isVoid;
-    assert(!isIn || at === 0, 'M2: batches must be committed in the order of the decisions', { batchId });
+    assert(!isIn || at === 0, 'M2: batches must be committed in the order in which the controller created them', {
+      batchId,
+    });
     const ended = this.#take(at, isIn ? 1 : this.#pending.length);
     if (this.#pending.length === 0) this.#image = committed;
     else if (!isIn || ended[0]?.expectedIndex !== end.index) this.#rebuild(committed);

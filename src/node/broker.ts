@@ -88,7 +88,7 @@ const logFolderChanges = {
     'the folder broker/partitions is missing or empty: the cluster treats the replicas of this broker as lost, and ' +
     'this broker copies the records from other replicas; if the old folder still exists, restore it and restart',
   returned:
-    'the old folder broker/partitions exists again: this broker uses the logs and the directory id of this folder',
+    'the old folder broker/partitions exists again: this broker uses the logs and the directory id from that old folder',
 } as const;
 
 export async function startBroker(start: BrokerStart): Promise<NodeBroker> {
@@ -96,7 +96,7 @@ export async function startBroker(start: BrokerStart): Promise<NodeBroker> {
   const { disk, random, clock } = ports;
   const { nodeId, rack } = config;
   const { kafka, ...registeredEndpoints } = endpoints;
-  assert(config.roles.includes('broker'), 'a node without the role broker must not start a broker', { nodeId });
+  assert(config.roles.includes('broker'), 'a node without the broker role must not start a broker', { nodeId });
   const opened = await StorageDirectory.open({ disk, folder: brokerFolder, random, nodeId, clusterId });
   if (!opened.ok)
     throw new FaultError(describeDirectoryProblem(brokerFolder, opened.problem), { problem: opened.problem });

@@ -143,9 +143,9 @@ function rolesProblems({ roles, rack, kafkaListen }: NodeConfig): string[] {
   if (roles.length === 0) problems.push('a node needs a role; set node.roles to quorum, broker or both');
   if (new Set(roles).size !== roles.length) problems.push('node.roles contains a role twice; remove one of them');
   if (rack !== undefined && !roles.includes('broker'))
-    problems.push('broker.rack requires the role broker; add broker to node.roles');
+    problems.push('broker.rack requires the broker role; add broker to node.roles');
   if (kafkaListen !== undefined && !roles.includes('broker'))
-    problems.push('kafka.listen requires the role broker; add broker to node.roles, or set kafka.listen to none');
+    problems.push('kafka.listen requires the broker role; add broker to node.roles, or set kafka.listen to none');
   return problems;
 }
 
@@ -161,10 +161,10 @@ function votersProblems({ voters, nodeId, roles }: NodeConfig): string[] {
           'or set node.roles to broker',
       );
   } else if (ids.length === 0)
-    problems.push('a node with only the role broker needs the address of a voter; add an address to quorum.voters');
+    problems.push('a node with only the broker role needs the address of a voter; add an address to quorum.voters');
   else if (isListed)
     problems.push(
-      `node ${nodeId} is only a broker, but quorum.voters contains a voter with this id; choose another node.id, ` +
+      `node ${nodeId} has only the broker role, but its id is in quorum.voters; choose another node.id, ` +
         'or add quorum to node.roles',
     );
   return problems;
@@ -213,7 +213,7 @@ function tokenProblems({ tokens, securityPath }: NodeConfig): string[] {
   if (required.includes(undefined))
     return [
       'logins with tokens require security.path, security.token_issuer, security.token_audience and ' +
-        'security.token_keys; set all four settings, or remove those that begin with security.token_',
+        'security.token_keys; set all four, or remove all security.token_* settings',
     ];
   // Without TLS, an attacker in the network could replace the public keys of the issuer.
   const isProtected = !/^http:\/\/(?!(?:localhost|127\.0\.0\.1|\[::1\])[:/])/.test(keys ?? '');

@@ -8,7 +8,10 @@ import type { StreamAcceptor } from '../ports/stream.ts';
 
 /** Maximum number of waiting messages of one stream. A Kafka connection accepts the same number of open requests. */
 const messagesWaitingMax = 16_384;
-const tooManyMessages = statusOf('resource-exhausted', `more than ${messagesWaitingMax} messages wait for the handler`);
+const tooManyMessages = statusOf(
+  'resource-exhausted',
+  `more than ${messagesWaitingMax} messages are waiting for the handler`,
+);
 
 /**
  * Calls `load` when the first stream opens. Stream events are queued until the code is loaded. `onFault` gets the error

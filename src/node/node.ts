@@ -205,7 +205,7 @@ class Node implements RunningNode {
     if (!quorum.ok) return quorum.problem.message;
     const isBroker = this.#start.config.roles.includes('broker');
     return isBroker && !this.isServing
-      ? 'the broker has not registered with the controller since its start'
+      ? 'the broker has started, but has not registered with the controller yet'
       : undefined;
   }
 
@@ -280,7 +280,7 @@ class Node implements RunningNode {
     const { startBroker } = this.#start;
     assert(
       node.brokerAccess !== undefined && startBroker !== undefined,
-      'every node with the role broker must have a function that starts the broker',
+      'every node with the broker role must have a function that starts the broker',
     );
     const { clusterId, quorum, peerEndpoint } = await node.brokerAccess();
     if (this.#isStopping) return;
@@ -480,7 +480,10 @@ function refuseNodes(methods: ReadonlyMap<string, StreamAcceptor>): ReadonlyMap<
     (accept: StreamAcceptor): StreamAcceptor =>
     (incoming, stream) => {
       if (incoming.identity?.type !== 'node') return accept(incoming, stream);
-      return refuseStream(stream, statusOf('permission-denied', 'nodes must use the port for nodes (peer.listen)'));
+      return refuseStream(
+        stream,
+        statusOf('permission-denied', 'a caller with a node certificate must use the peer port (peer.listen)'),
+      );
     };
   return new Map([...methods].map(([method, accept]) => [method, refusing(accept)]));
 }

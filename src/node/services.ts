@@ -68,14 +68,14 @@ export function notAVoter(quorum: QuorumDescription | undefined): ApiProblem {
 export const brokerStarting: ApiProblem = {
   error: 'node-starting',
   message:
-    'the broker of this node has not registered with the controller since its start; retry, or call another broker',
+    'the broker of this node has started, but has not registered with the controller yet; retry, or call another broker',
   retryAfterMs: 250,
 };
 
 export const noBroker: ApiProblem = {
   error: 'not-found',
   message:
-    'this node does not have the role broker (node.roles), so it stores no partitions; call a broker: ListBrokers lists all brokers',
+    'this node does not have the broker role (node.roles), so it stores no partitions; find a broker with ListBrokers, and call that broker',
 };
 
 export const healthCheckedServices = [

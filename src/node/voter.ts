@@ -54,7 +54,7 @@ export async function startVoter(start: VoterStart): Promise<NodeQuorum> {
     async brokerAccess() {
       await voter.waitUntilJoined();
       const { clusterId } = voter.describe();
-      assert(clusterId !== undefined, 'a voter that has joined must know its cluster');
+      assert(clusterId !== undefined, 'a voter must know the cluster id after it has joined the cluster');
       return { clusterId, quorum: metadata, peerEndpoint: voter.peerEndpoint };
     },
     stop,

@@ -172,7 +172,7 @@ function appendPushed(core: PartitionCore, role: FollowerRole, push: PushMessage
 function onReset(core: PartitionCore, role: FollowerRole, { logStartOffset, producers }: ResetMessage): void {
   const producer = producers.producers.find(({ batches }) => !endBefore(logStartOffset, batches));
   if (producer !== undefined) {
-    const why = 'I3: the producer state must contain only batches below the new log start offset, in order';
+    const why = 'I3: the batches in the producer state must be in order and below the new log start offset';
     reject(core, role, { message: 'reset', field: 'producers', value: producer.producerId, why });
   } else if (mayGiveUpFrom(core, logStartOffset)) resetLog(core, role, logStartOffset, producers);
   else reject(core, role, { message: 'reset', field: 'start', value: logStartOffset, why: committedIsKept });

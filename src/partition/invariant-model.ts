@@ -89,7 +89,7 @@ export class CommittedHistory {
     const key = `${producer.producerId}/${producer.producerEpoch}/${producer.baseSequence}`;
     const first = this.#sequences.get(key);
     const facts = (): Facts => ({ key, first, second: baseOffset });
-    assert(first === undefined, 'I1: the log must not contain a batch of a producer twice', facts);
+    assert(first === undefined, 'I1: the log must not contain the same producer batch twice', facts);
     this.#sequences.set(key, baseOffset);
   }
 }
@@ -138,7 +138,7 @@ export class DurableLogModel {
   #untruncated: LogState | undefined;
 
   constructor({ logEndOffset, localLogStartOffset, generation }: PartitionView) {
-    assert(logEndOffset === localLogStartOffset, 'P20: a new placement must have an empty log');
+    assert(logEndOffset === localLogStartOffset, 'P20: a newly placed replica must have an empty log');
     this.#state = emptyLog(generation, logEndOffset, emptyProducerTable);
   }
 

@@ -43,7 +43,7 @@ function checkState(view: PartitionView, state: ReplicaState): void {
   const facts = (): Facts => ({ broker: view.brokerId, ...state, written, epochs: view.epochs });
   assert(
     durable <= written && written <= logEndOffset,
-    'the log must keep the order: assigned offset >= written offset >= durable offset',
+    'the offsets must satisfy: log end offset >= written offset >= durable offset',
     facts,
   );
   assert(highWatermark <= written, 'P2: the high watermark must not be beyond the written offset', facts);
@@ -83,7 +83,7 @@ function checkState(view: PartitionView, state: ReplicaState): void {
   if (state.role !== 'leader') return;
   assert(
     metadata?.leader === view.brokerId,
-    'P10: a leader must be the leader in the latest metadata that it knows',
+    'P10: a replica may lead only if its latest metadata names it as the leader',
     facts,
   );
   const isComplete = metadata.inSync.every((member) => maximalInSync.includes(member));
@@ -99,7 +99,7 @@ function checkState(view: PartitionView, state: ReplicaState): void {
     const isBehind = confirmedDurable <= confirmedWritten && confirmedWritten <= logEndOffset;
     assert(
       isBehind,
-      'P10: confirmed offsets must keep the order: durable <= written <= log end offset of the leader',
+      'P10: the offsets that a follower confirms must satisfy: durable <= written <= log end offset of the leader',
       facts,
     );
   }
@@ -134,13 +134,13 @@ function checkChange(view: PartitionView, before: ReplicaState, after: ReplicaSt
   assert(after.generation === before.generation, 'P9: a leader must not truncate its log', facts);
   assert(
     after.isEstablished || !before.isEstablished,
-    'P2: a leader that shows its high watermark must continue to show it',
+    'P2: once a leader has exposed its high watermark to clients, it must keep exposing it',
     facts,
   );
   if (after.highWatermark <= before.highWatermark || view.metadata === undefined) return;
   assert(
     isEnoughInSync(view.metadata),
-    'P7: the high watermark may advance only while enough replicas are in sync for `min.insync.replicas`',
+    'P7: the high watermark may advance only while the ISR is large enough for `min.insync.replicas`',
     facts,
   );
 }
@@ -267,7 +267,7 @@ export class PartitionClusterInvariants {
     const facts = (): Facts => ({ leaderEpoch, name, logEndOffset: model.state.end, committed: this.history.end });
     assert(
       !this.#leaderOfEpoch.has(leaderEpoch),
-      'P10: a leader epoch must have only one leader, in one broker registration',
+      'P10: a leader epoch must have only one leader (one broker id and one broker epoch)',
       facts,
     );
     this.#leaderOfEpoch.set(leaderEpoch, name);
@@ -361,10 +361,10 @@ export class PartitionClusterInvariants {
     const isSameSequence =
       producer === undefined ||
       (batch.producer?.producerId === producer.producerId && batch.producer.baseSequence === producer.baseSequence);
-    assert(isSameSequence, 'I2: a response must contain the offset at which the batch of the client is stored', facts);
+    assert(isSameSequence, 'I2: a produce response must contain the offset at which its batch is stored', facts);
     assert(
       batch.nextOffset - baseOffset === offsetCount,
-      'I2: a response must contain the offset at which the batch of the client is stored',
+      'I2: a produce response must contain the offset at which its batch is stored',
       facts,
     );
     if (request.acks !== 'all')
@@ -383,7 +383,7 @@ export class PartitionClusterInvariants {
     assert(from >= upTo || upTo <= end, 'P2: consumers must read only committed records', facts);
     assert(
       (highWatermark ?? 0) <= end,
-      'P2: consumers must not get a high watermark above the committed records',
+      'P2: the high watermark in a fetch response must not be beyond the committed records',
       facts,
     );
     for (const batch of from < upTo ? model.state.batches : []) {
@@ -429,14 +429,10 @@ export class PartitionClusterInvariants {
     for (const batch of state.batches) sequences.replay(batch);
     const [live, replayed] = [view.producerTable, sequences.snapshot()];
     const facts = (): Facts => ({ broker: view.brokerId, live, replayed });
-    assert(
-      isSameTable(live, replayed),
-      'I3: the producer table must be equal to the result of a replay of the log',
-      facts,
-    );
+    assert(isSameTable(live, replayed), 'I3: a replay of the log must give the same producer table', facts);
     assert(
       hasSameTransactions(view, sequences.transactions),
-      'T2: the transactions must be equal to the result of a replay of the log',
+      'T2: a replay of the log must give the same transaction state',
       facts,
     );
   }

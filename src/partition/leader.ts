@@ -204,7 +204,7 @@ function advanceHighWatermark(core: PartitionCore, role: LeaderRole): void {
   role.isEstablished = true;
   assert(
     core.highWatermark >= role.epochStartOffset,
-    'P2: a leader must commit all records of earlier leaders before it shows its high watermark',
+    'P2: a leader must commit all records of earlier leaders before it exposes its high watermark to clients',
   );
   core.emit({ type: 'leadership-established', leaderEpoch: role.leaderEpoch, highWatermark: core.highWatermark });
 }

@@ -85,7 +85,7 @@ export class ReplicaLog {
   onAdvanced({ generation, written, durable }: LogAdvancedEvent): void {
     if (generation !== this.#generation || this.#state !== 'open') return;
     const isOrdered = durable <= written && written <= this.#logEndOffset;
-    assert(isOrdered, 'the log must keep the order: assigned offset >= written offset >= durable offset', () => ({
+    assert(isOrdered, 'the offsets must satisfy: log end offset >= written offset >= durable offset', () => ({
       written,
       durable,
       assigned: this.#logEndOffset,
@@ -170,7 +170,7 @@ class CumulativeBytes {
 
   add(nextOffset: Offset, bytes: number): void {
     const last = this.#marks.at(-1);
-    assert(last !== undefined && nextOffset > last.offset, 'bytes must be added in the order of offsets', {
+    assert(last !== undefined && nextOffset > last.offset, 'byte counts must be added in ascending order of offset', {
       nextOffset,
     });
     this.#marks.push({ offset: nextOffset, bytes: last.bytes + bytes });

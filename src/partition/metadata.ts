@@ -103,7 +103,7 @@ export function assertValidSuccessor(before: PartitionMetadata | undefined, afte
   for (const { brokerId, placedAt } of before.replicas)
     assert(
       (findReplica(after, brokerId)?.placedAt ?? placedAt) >= placedAt,
-      'P20: a replica must not return to an earlier placement',
+      'P20: the placement revision of a replica (placedAt) must not decrease',
       facts,
     );
   assert(

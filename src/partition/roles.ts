@@ -125,7 +125,7 @@ export class InSyncReplicas {
   }
 
   propose(members: readonly BrokerId[]): void {
-    assert(this.canPropose, 'only one proposal of in-sync replicas may be in flight', () => ({ members }));
+    assert(this.canPropose, 'only one proposed ISR change may be in flight', () => ({ members }));
     this.#inFlight = members;
     for (const member of members) if (!this.#committed.includes(member)) this.#proposed.add(member);
   }

@@ -235,7 +235,7 @@ export class PartitionTransactions {
     const [id, first, marker, laterFrom] = this.#aborted.slice(at, at + abortedNumbers);
     assert(
       id !== undefined && first !== undefined && marker !== undefined && laterFrom !== undefined,
-      'an aborted transaction must have four numbers',
+      'the entry of an aborted transaction must have all four fields',
       { at },
     );
     return [id as ProducerId, first as Offset, marker as Offset, laterFrom];

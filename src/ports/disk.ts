@@ -100,6 +100,6 @@ export function diskPathNames(path: string): readonly string[] {
 
 export function splitDiskPath(path: string): { readonly folder: string; readonly name: string } {
   const name = diskPathNames(path).at(-1);
-  assert(name !== undefined, 'the path of the root folder must not be split, because the root has no parent folder');
+  assert(name !== undefined, 'a path that is split into parent and name must not be the root folder');
   return { folder: path.slice(0, Math.max(0, path.length - name.length - 1)), name };
 }

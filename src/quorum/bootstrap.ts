@@ -163,9 +163,9 @@ export class BootstrapDriver {
     this.#driver.submit({ type: 'retry-due' });
     if (this.#isMissingReported || clock.monotonicMs() - this.#startedMs < reportMissingAfterMs) return;
     this.#isMissingReported = true;
-    eventLog.emit('warn', 'this voter waits for other configured voters before it creates the cluster', {
+    eventLog.emit('warn', 'this voter is waiting for other configured voters before it creates the cluster', {
       missing: this.#core.missingVoters,
-      remedy: 'start these voters, or correct the list of voters and their peer endpoints',
+      remedy: 'start the missing voters, or correct the list of voters and their peer endpoints',
     });
   }
 
@@ -239,7 +239,7 @@ function report(eventLog: EventLog, problem: BootstrapProblem): void {
       eventLog.emit('error', 'a voter sent an invalid first voter set', { ...problem });
       return;
     case 'directory-replaced':
-      eventLog.emit('error', 'the cluster contains this voter with another directory id, so this node does not vote', {
+      eventLog.emit('error', 'the cluster has a different directory id for this voter, so this node does not vote', {
         clusterId: problem.founding.clusterId,
         known: problem.known,
         ours: problem.ours,
@@ -249,18 +249,18 @@ function report(eventLog: EventLog, problem: BootstrapProblem): void {
     case 'not-a-founder':
       eventLog.emit(
         'warn',
-        'this node is not one of the first voters of the cluster, and votes only after AddVoter has added the node',
+        'this node is not one of the voters that created the cluster, so it votes only after it is added with AddVoter',
         {
           clusterId: problem.founding.clusterId,
           ours: problem.ours,
-          remedy: 'call AddVoter with this directory id, unless the node was already added',
+          remedy: 'call AddVoter with the directory id of this node, unless the node was already added',
         },
       );
       return;
     case 'founding-lost':
       eventLog.emit(
         'error',
-        'the data folder of this voter has lost the file with the first voter set of the cluster',
+        'the file with the first voter set of the cluster is missing from the data folder of this voter',
         {
           clusterId: problem.founding.clusterId,
           remedy: 'check the disk, call RemoveVoter, then AddVoter with an empty directory',

@@ -144,7 +144,12 @@ function acceptObservers(options: FollowServiceOptions): StreamAcceptor {
       observers -= 1;
     });
     if (observers > observersMax)
-      observer.refuse(statusOf('resource-exhausted', `the voter has ${observersMax} observers; use another voter`));
+      observer.refuse(
+        statusOf(
+          'resource-exhausted',
+          `the voter has reached its limit of ${observersMax} observers; use another voter`,
+        ),
+      );
     return observer;
   };
 }

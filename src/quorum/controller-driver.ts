@@ -151,7 +151,7 @@ export class ControllerDriver implements LeaderOnlyService {
     const submitted = this.#driver.submit(event);
     assert(
       submitted.ok || submitted.problem === 'stopped',
-      'the event queue must have space for a change of the leadership',
+      'the event queue must have room for a leader change event',
       {
         type: event.type,
       },
@@ -249,10 +249,10 @@ export class ControllerDriver implements LeaderOnlyService {
 type PortCheck = Extract<ControllerEffect, { type: 'check-port' }>;
 
 const moveMessages: Readonly<Record<MoveReason, string>> = {
-  'missing-replicas': 'adds replicas to internal topics',
-  'draining-broker': 'moves replicas away from draining brokers',
-  racks: 'moves replicas to other racks',
-  balance: 'moves replicas to brokers that have few replicas',
+  'missing-replicas': 'adding replicas to internal topics',
+  'draining-broker': 'moving replicas away from draining brokers',
+  racks: 'moving replicas to other racks',
+  balance: 'moving replicas to brokers that have few replicas',
 };
 
 function outcomeOfRequest(end: RequestOutcome): ControlOutcome {

@@ -60,7 +60,7 @@ export class MetadataStateMachine implements QuorumStateMachine {
   restore(ownedSnapshot: Uint8Array): void {
     const snapshot = this.#codecs.snapshot.decode(ownedSnapshot);
     if (!snapshot.ok)
-      throw new FaultError('this release cannot read a metadata snapshot, which a newer release may have written', {
+      throw new FaultError('this release cannot read a metadata snapshot; a newer release may have written it', {
         why: snapshot.problem.why,
       });
     const after = imageOf(snapshot.value, this.remember);

@@ -358,7 +358,7 @@ export class MetadataObserver implements MetadataQuorum {
           isOver = true;
           if (this.#isStopped || this.#stream !== stream) return;
           const facts = { voter: channel.endpoint, status: name, message };
-          eventLog.emit('debug', 'the stream from a voter ended; the observer follows another voter', facts);
+          eventLog.emit('debug', 'the stream from a voter ended; the observer switches to another voter', facts);
           this.#switchVoter(channel);
         },
       },

@@ -35,7 +35,7 @@ function restricted(method: string, accept: StreamAcceptor): StreamAcceptor {
   const roles = method.startsWith(publicServices)
     ? (['quorum', 'broker'] as const)
     : rolesOfCallers[method.slice(0, method.indexOf('/'))];
-  assert(roles !== undefined, 'each service of the port for nodes must define the roles of its callers', { method });
+  assert(roles !== undefined, 'each service on the peer port must define which roles may call it', { method });
   return (incoming, stream) => {
     const { identity } = incoming;
     if (identity === undefined || (identity.type === 'node' && identity.roles.some((role) => roles.includes(role))))
@@ -83,5 +83,8 @@ export function refuseCommand(identity: Identity | undefined, command: MetadataC
 export function refuseBroker(identity: Identity | undefined, broker: NodeId): Status | undefined {
   const isVoter = identity?.type === 'node' && identity.roles.includes('quorum');
   if (identity === undefined || isVoter || mayActAs(identity, broker)) return undefined;
-  return statusOf('permission-denied', `${describeIdentity(identity)} cannot send messages of broker ${broker}`);
+  return statusOf(
+    'permission-denied',
+    `${describeIdentity(identity)} cannot send messages on behalf of broker ${broker}`,
+  );
 }

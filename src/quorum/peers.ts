@@ -260,7 +260,12 @@ export class PeerAcceptor {
         if (!frame.ok) this.#refuse(stream, incoming, frame.problem.why);
         else if (frame.value.type === 'hello' && isFirst) this.#onHello(incoming, stream, frame.value.hello);
         else if (frame.value.type === 'raft' && !isFirst) this.#onRaft(stream, frame.value.message);
-        else this.#refuse(stream, incoming, 'a stream must start with a hello message and contain only one');
+        else
+          this.#refuse(
+            stream,
+            incoming,
+            'a stream must start with a hello message and must not contain a second hello',
+          );
         isFirst = false;
       },
       onCredit() {},

@@ -296,7 +296,10 @@ export class RaftDriver {
         eventLog.emit('info', 'became leader of the quorum', { term: effect.term });
         return;
       case 'leadership-established':
-        eventLog.emit('info', 'committed its first entry as leader', { term: effect.term, index: effect.index });
+        eventLog.emit('info', 'this voter committed its first entry as leader', {
+          term: effect.term,
+          index: effect.index,
+        });
         this.#startController(effect.term);
         return;
       case 'peers-changed':
@@ -307,7 +310,7 @@ export class RaftDriver {
         const key = `${facts.from} ${facts.message} ${facts.field}`;
         if (this.#rejected.has(key) || this.#rejected.size >= loggedRejectionsMax) return;
         this.#rejected.add(key);
-        eventLog.emit('warn', 'rejected an invalid message of another voter', facts);
+        eventLog.emit('warn', 'rejected an invalid message from another voter', facts);
         return;
       }
       case 'voters-changed': {

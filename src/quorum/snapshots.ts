@@ -162,7 +162,7 @@ export class SnapshotManager {
     // The snapshot is missing only if the store has received a newer one from the leader. The manager restores the
     // newer snapshot next.
     if (content !== undefined) this.#options.machine.restore(content);
-    assert(snapshot.lastIndex >= this.#appliedIndex, 'a restored snapshot must not be older than the state', {
+    assert(snapshot.lastIndex >= this.#appliedIndex, 'a restored snapshot must not end before the applied index', {
       snapshot,
     });
     this.#appliedIndex = snapshot.lastIndex;

@@ -182,7 +182,7 @@ export class QuorumMonitor {
     const isEarly = clock.monotonicMs() - this.#startedMs < reportAfterMs;
     if (this.#lastDescription !== undefined || this.#isReported || isEarly) return;
     this.#isReported = true;
-    eventLog.emit('warn', 'no voter that belongs to a cluster has answered yet', {
+    eventLog.emit('warn', 'no voter has answered with a cluster id yet', {
       asked: voters,
       last: voter,
       remedy: 'start the voters, or correct their peer endpoints in quorum.voters',

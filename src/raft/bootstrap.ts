@@ -419,9 +419,13 @@ export class RaftBootstrap implements StateMachine<BootstrapEvent, BootstrapEffe
   }
 
   #onPersisted(): void {
-    assert(this.#state.name === 'persisting', 'the voter must be writing a first voter set when a write ends', {
-      state: this.#state.name,
-    });
+    assert(
+      this.#state.name === 'persisting',
+      'a write of the first voter set must be in progress when its completion is reported',
+      {
+        state: this.#state.name,
+      },
+    );
     const { founding } = this.#state;
     const { voterId, directoryId } = this.#self;
     this.#state = { name: 'joined', founding };

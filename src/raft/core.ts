@@ -63,7 +63,7 @@ class PendingProposals {
   add(proposal: PendingProposal): void {
     assert(this.#queue.length === 0 || proposal.index > this.#lastIndex, 'proposals must be queued in log order');
     const pushed = this.#queue.push(proposal);
-    assert(pushed.ok, 'the limit of proposals must be checked before the append');
+    assert(pushed.ok, 'the caller must have checked that the proposal queue has room');
     this.#bytes += proposal.bytes;
     this.#lastIndex = proposal.index;
   }
@@ -387,7 +387,7 @@ export class RaftCore {
     if (first === undefined || first.index > this.#appliedIndex + 1) {
       assert(
         this.log.previous.index >= this.#appliedIndex,
-        'the store must have all entries that are not applied',
+        'the store must keep every entry until the entry is applied',
         () => ({
           appliedIndex: this.#appliedIndex,
           first: first?.index,
@@ -405,7 +405,7 @@ export class RaftCore {
     }));
     assert(
       firstIndex >= 1 && firstIndex <= snapshot.lastIndex + 1,
-      'the log must continue its snapshot without a gap',
+      'there must be no gap between the snapshot and the log',
       () => ({
         snapshot,
         firstIndex,
@@ -439,7 +439,7 @@ export class RaftCore {
       'only committed and durable entries may be applied',
       () => ({ last: last.index, commitIndex: this.#commitIndex, durableIndex: this.persistence.durableIndex }),
     );
-    assert(this.log.termAt(last.index) === last.term, 'applied entries must be equal to those of the log', () => ({
+    assert(this.log.termAt(last.index) === last.term, 'applied entries must match the entries in the log', () => ({
       last,
     }));
     this.#appliedIndex = last.index;
@@ -448,7 +448,7 @@ export class RaftCore {
       const { proposalId, index, term } = done;
       assert(
         this.log.termAt(index) === term,
-        'the log must contain the entry of a proposal at the index of the proposal',
+        'a committed proposal must have the same term as the log entry at its index',
         () => ({ index, term }),
       );
       this.emit({ type: 'proposal-committed', proposalId, index, term });

@@ -85,7 +85,7 @@ function becomeLeader(core: RaftCore): void {
   }));
   assert(
     core.votedFor === core.voterId && core.persistence.isHardStateDurable,
-    'a leader must have its own durable vote',
+    'a leader must have durably stored its vote for itself',
   );
   const { nowMs, limits, log } = core;
   const firstOwnIndex = nextIndex(log.lastIndex);

@@ -139,7 +139,7 @@ export function onSnapshotChunk(core: RaftCore, from: VoterId, message: Snapshot
 }
 
 export function onChunkStored(core: RaftCore, stored: Extract<RaftEvent, { type: 'snapshot-chunk-stored' }>): void {
-  assert(core.isStoringChunk, 'the follower must be storing a chunk when a write of a chunk ends');
+  assert(core.isStoringChunk, 'a write of a snapshot chunk must be in progress when its completion is reported');
   core.isStoringChunk = false;
   const { role } = core;
   // A new leader may have started to send its own snapshot during the write. In that case, the stored chunk belongs to

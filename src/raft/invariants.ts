@@ -82,7 +82,7 @@ class VoterInvariants {
     const { appliedIndex, commitIndex, lastIndex } = now;
     assert(
       appliedIndex <= commitIndex && commitIndex <= lastIndex,
-      'R9: the log must keep the order: applied index <= committed index <= last index',
+      'R9: the indexes must satisfy: applied index <= commit index <= last index',
       facts,
     );
     assert(appliedIndex <= persistence.durableIndex, 'R9: applied entries must be durable', facts);
@@ -366,7 +366,7 @@ export class RaftClusterInvariants {
       const facts = (): Facts => ({ voter: view.voterId, index, term, committed: this.#committed[index] });
       assert(term !== undefined, 'every committed entry must have a term', facts);
       if (index > this.committedIndex) {
-        assert(isLeader, 'R9: a leader must commit an entry before its followers', facts);
+        assert(isLeader, 'R9: a follower must not commit an entry before the leader has committed it', facts);
         this.#committed.push(term);
       }
       assert(
@@ -425,7 +425,7 @@ export class RaftClusterInvariants {
         'R6: the new term of a candidate must be durable before the candidate requests votes',
         facts,
       );
-      assert(votedFor === view.voterId, 'R6: a candidate must have its own durable vote', facts);
+      assert(votedFor === view.voterId, 'R6: a candidate must have durably stored its vote for itself', facts);
     }
     if (message.type === 'vote-reply' && message.granted)
       assert(term === message.term && votedFor === to, 'R6: a vote must be durable before it is sent', facts);
@@ -435,7 +435,7 @@ export class RaftClusterInvariants {
     // Entries below the log start are in a durable snapshot.
     const isEqual =
       matchedIndex < view.log.previous.index || durable.termAt(matchedIndex) === view.log.termAt(matchedIndex);
-    assert(isEqual, 'R7: acknowledged entries must be equal to the durable entries', facts);
+    assert(isEqual, 'R7: acknowledged entries must match the entries on disk', facts);
   }
 
   /**

@@ -53,10 +53,14 @@ export function onPeerReply(core: RaftCore, from: VoterId, fromDirectory: Direct
   // If the directory id has changed, the disk of the peer was replaced. The leader ignores the reply, because the peer
   // may have lost entries that it acknowledged (R13).
   if (progress === undefined || progress.peer.directoryId !== fromDirectory) return;
-  assert(reply.round <= role.round, 'a reply must contain a heartbeat round that has started', () => ({
-    round: reply.round,
-    own: role.round,
-  }));
+  assert(
+    reply.round <= role.round,
+    'the heartbeat round of a reply must not be later than the round of the leader',
+    () => ({
+      round: reply.round,
+      own: role.round,
+    }),
+  );
   progress.onContact(core.nowMs, reply.round);
   switch (reply.type) {
     case 'append-reply':
@@ -179,7 +183,7 @@ function advanceJoining(core: RaftCore, role: LeaderRole): void {
   // The leader already checked this change when the request arrived. The change is still valid, because no other change
   // of the voter set starts while a voter is joining.
   const decided = decideVoters(core.voterSets.voters, { type: 'add', voter });
-  assert(decided.ok, 'it must still be possible to add a joining voter');
+  assert(decided.ok, 'the change that adds a joining voter must still be valid');
   role.joining = undefined;
   appendVoters(core, role, proposalId, decided.value);
 }

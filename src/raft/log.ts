@@ -23,7 +23,7 @@ export class TermHistory {
   #starts: TermStart[];
 
   constructor(starts: readonly TermStart[]) {
-    assert(starts.length >= 1, 'the term of the entry before the log must be known');
+    assert(starts.length >= 1, 'the log must know the term of the entry at firstIndex - 1');
     this.#starts = [];
     for (const start of starts) this.append(start.firstIndex, start.term);
   }
@@ -103,14 +103,14 @@ export class RaftLog {
 
   constructor(initial: RaftInitialState) {
     const { firstIndex, lastIndex, recentEntries } = initial;
-    assert(lastIndex + 1 >= firstIndex && firstIndex >= 1, 'a log must end at or directly before its first index', {
+    assert(lastIndex + 1 >= firstIndex && firstIndex >= 1, 'firstIndex must be between 1 and lastIndex + 1', {
       firstIndex,
       lastIndex,
     });
     this.#history = new TermHistory(initial.termStarts);
     const index = previousIndex(firstIndex);
     const term = this.#history.termAt(index);
-    assert(term !== undefined, 'the term of the entry before the log must be known', { firstIndex });
+    assert(term !== undefined, 'the log must know the term of the entry at firstIndex - 1', { firstIndex });
     this.#previous = { index, term };
     this.#lastIndex = lastIndex;
     this.#recent = [...recentEntries];

@@ -53,7 +53,7 @@ function findOtherLeader(core: RaftCore, from: VoterId, term: Term): MessageProb
   const { leader } = core;
   if (term > core.term) return undefined;
   if (leader === undefined || leader === from) return undefined;
-  return { field: 'term', value: term, why: `a term has one leader, and voter ${leader} leads this term` };
+  return { field: 'term', value: term, why: `voter ${leader} is already the leader of this term` };
 }
 
 function findAppendProblem(core: RaftCore, from: VoterId, message: AppendRequest): MessageProblem | undefined {
@@ -121,7 +121,7 @@ function findReplyProblem({ role, term, log }: RaftCore, reply: PeerReply): Mess
   return undefined;
 }
 
-const invalidVoterSet = 'a voter set has at least one voter, and contains each voter only once';
+const invalidVoterSet = 'a voter set must have at least one voter and no duplicates';
 
 function isVoterSet(voters: readonly Voter[]): boolean {
   return voters.length > 0 && new Set(voters.map(({ voterId }) => voterId)).size === voters.length;

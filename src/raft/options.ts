@@ -87,10 +87,14 @@ export function assertLimits(limits: RaftLimits): void {
   for (const [name, value] of Object.entries(limits)) {
     assert(Number.isSafeInteger(value) && value >= 1, 'every Raft limit must be a positive integer', { name, value });
   }
-  assert(limits.electionTimeoutMsMin >= 2 * limits.heartbeatMs, 'one lost heartbeat must not start an election', {
-    electionTimeoutMsMin: limits.electionTimeoutMsMin,
-    heartbeatMs: limits.heartbeatMs,
-  });
+  assert(
+    limits.electionTimeoutMsMin >= 2 * limits.heartbeatMs,
+    'the minimum election timeout must be at least 2 heartbeat intervals',
+    {
+      electionTimeoutMsMin: limits.electionTimeoutMsMin,
+      heartbeatMs: limits.heartbeatMs,
+    },
+  );
   assert(
     limits.electionTimeoutMsMin < limits.electionTimeoutMsMax,
     'the minimum election timeout must be less than the maximum',

@@ -135,7 +135,7 @@ export class RaftPersistence {
    * are in both the old log and the snapshot, so a crash cannot lose them.
    */
   startInstall(snapshot: SnapshotMetadata, appliedIndex: LogIndex): InstallSnapshotEffect {
-    assert(this.isIdle, 'a snapshot must be installed when no other write is in flight');
+    assert(this.isIdle, 'a snapshot may be installed only when no other write is in flight');
     assert(appliedIndex < snapshot.lastIndex, 'an installed snapshot must be ahead of the applied entries', () => ({
       appliedIndex,
     }));
@@ -158,9 +158,13 @@ export class RaftPersistence {
       sequence,
       last: this.#sequence,
     }));
-    assert(this.#termAt(done.end.index) === done.end.term, 'a write must make only its own entries durable', () => ({
-      end: done.end,
-    }));
+    assert(
+      this.#termAt(done.end.index) === done.end.term,
+      'the last entry of a completed write must still be in the log',
+      () => ({
+        end: done.end,
+      }),
+    );
     assert(done.end.index >= this.#durableIndex, 'the durable index must never decrease', () => ({ end: done.end }));
     this.#durableIndex = done.end.index;
     this.#durableHardState = done.hardState;

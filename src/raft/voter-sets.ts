@@ -77,7 +77,7 @@ export class VoterSets {
     const covered = this.#sets.findLast((set) => set.index <= snapshot.lastIndex);
     assert(
       covered !== undefined && voterDifference(covered.voters, snapshot.voters) === 0,
-      'a snapshot must contain the voter set at its last index',
+      'a snapshot must contain the voter set that was in effect at its last index',
       () => ({ snapshot, covered }),
     );
     this.#sets = [covered, ...this.#sets.filter((set) => set.index > snapshot.lastIndex)];

@@ -176,7 +176,7 @@ export class RecordCursor {
     if (headerCount < 0 || headerCount * headerBytesMin > end - headersStart)
       return 'the header count of a record is too large';
     if (!this.#skipHeaders(headerCount, end) || reader.at !== end)
-      return 'the headers of a record do not end at the end of the record';
+      return 'the headers of a record do not end where the record ends';
     const timestampMs = this.#appendTimeMs ?? this.#baseTimestampMs + timestampDelta;
     if (!Number.isSafeInteger(timestampMs)) return 'a timestamp exceeds 2^53-1';
     this.startAt = startAt;

@@ -131,7 +131,7 @@ export class TextRun {
       buffer[next] = 0;
       next += noHeadersBytes;
     }
-    assert(next - start === this.sizeBytes, 'the encoder must fill all gaps between the texts of the records');
+    assert(next - start === this.sizeBytes, 'the encoded records must have exactly the calculated size');
     return true;
   }
 

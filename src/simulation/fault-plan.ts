@@ -113,7 +113,7 @@ export function drawFaultPlan(
 export function describePlan({ safetyMs, intervalMsMean, machinesToDamage }: FaultPlan): string {
   const kinds = [...intervalMsMean].map(([kind, meanMs]) => `${kind} every ${Math.round(meanMs)} ms`);
   const damage = machinesToDamage.length === 0 ? 'no machine' : machinesToDamage.join(' and ');
-  return `plan: ${safetyMs} ms with ${kinds.length === 0 ? 'no faults' : kinds.join(', ')}; may damage data of ${damage}`;
+  return `plan: ${safetyMs} ms with ${kinds.length === 0 ? 'no faults' : kinds.join(', ')}; faults may damage data on ${damage}`;
 }
 
 function drawKinds(random: SimulatedRandom, scope: FaultScope): readonly FaultKind[] {

@@ -50,7 +50,7 @@ export class Incarnation {
     if (this.#state === 'paused') {
       assert(
         this.#held.length < heldWhilePausedMax,
-        'the number of events that wait for a paused process must be limited',
+        'the number of events queued for a paused process must not exceed its limit',
         {
           heldWhilePausedMax,
         },
@@ -75,7 +75,7 @@ export class Incarnation {
     if (this.#state === 'running' || this.#changedAtAction === this.world.scheduler.actionsRun)
       return this.#state !== 'dead';
     this.world.fail({
-      what: 'an ended or paused process must not perform operations',
+      what: 'a process must not perform operations while it is paused or after it has ended',
       facts: { process: this.processName, incarnation: this.number, state: this.#state, operation },
     });
     return false;
@@ -96,7 +96,7 @@ export class Incarnation {
 
   /** Registers a function that runs when the process ends. The functions run in the order of their registration. */
   onDeath(cleanUp: (ending: Ending) => void): void {
-    assert(this.isAlive, 'only a running process can register functions for its end', { process: this.processName });
+    assert(this.isAlive, 'a process must be alive to register an onDeath callback', { process: this.processName });
     this.#onDeath.push(cleanUp);
   }
 

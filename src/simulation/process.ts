@@ -99,7 +99,7 @@ export class SimulatedProcess {
   }
 
   start(): void {
-    assert(this.#incarnation === undefined, 'only an ended process can be started', { process: this.name });
+    assert(this.#incarnation === undefined, 'a process must not be started while it is alive', { process: this.name });
     this.#starts += 1;
     const number = this.#starts;
     const incarnation = new Incarnation(this.#world, this.name, number, (fault) => this.#exit(incarnation, fault));
@@ -157,7 +157,7 @@ export class SimulatedProcess {
   }
 
   driftWallClock(gainPerMs: number): void {
-    this.#world.trace.record(this.name, `wall clock gains ${gainPerMs} ms per ms`);
+    this.#world.trace.record(this.name, `wall clock drifts by ${gainPerMs} ms per ms`);
     this.#wallClock.drift(this.#world.nowMs, gainPerMs);
   }
 

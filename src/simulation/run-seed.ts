@@ -117,7 +117,7 @@ async function runPhases(
   checkDeeply(simulation, run);
   if (end === 'time-is-up' || end === 'nothing-left-to-do')
     world.fail({
-      what: 'the healed machines must converge within the time limit',
+      what: 'after the faults end, the machines must converge within the time limit',
       facts: { core, convergenceMsMax: run.convergenceMsMax },
     });
 }

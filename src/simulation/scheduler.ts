@@ -116,7 +116,7 @@ export class SimulatedScheduler {
 
   #push(atMs: number, tieBreak: number, action: () => void): HeapEntry {
     const heap = this.#heap;
-    assert(heap.length < actionsWaitingMax, 'the number of scheduled actions must be limited', () => ({
+    assert(heap.length < actionsWaitingMax, 'the number of scheduled actions must not exceed its limit', () => ({
       actionsWaitingMax,
     }));
     this.#sequence += 1;

@@ -51,9 +51,9 @@ export function describeDirectoryProblem(folder: string, problem: DirectoryProbl
       );
     case 'not-ours':
       return (
-        `${where} is not empty but has no file "meta" (${problem.names.join(', ')}): ` +
+        `${where} contains files (${problem.names.join(', ')}) but no file "meta": ` +
         'use an empty directory; ' +
-        'if the directory was in use and lost its file "meta", remove the node from the cluster and add it again with an empty directory'
+        'if a node used this directory and the file "meta" was lost, remove the node from the cluster and add it again with an empty directory'
       );
     case 'damaged':
       return (

@@ -100,7 +100,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   }
 
   step(event: TransactionEvent): readonly TransactionEffect[] {
-    assert(!this.#isOver, 'a replaced coordinator must not get events', { type: event.type });
+    assert(!this.#isOver, 'a coordinator must not receive events after it was replaced', { type: event.type });
     this.#effects = [];
     if (!this.#hasBegun) this.#start(event);
     this.#handle(event);
@@ -455,7 +455,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
     const isCurrent = known !== undefined && isEnding(known) && known.transaction === transaction;
     assert(
       isCurrent,
-      'T3: a transaction must keep its decided outcome until all its participants have ended it',
+      'T3: the decided outcome of a transaction must be kept until all participants have ended the transaction',
       () => ({
         transactionalId,
         transaction,

@@ -111,7 +111,7 @@ export function failField(field: string, value: unknown, rule: string): never {
 
 /** Rejects an enum value or a oneof field that this release does not know. */
 export function failUnknown(field: string, value?: unknown): never {
-  return failField(field, value, 'must have a value that this release knows');
+  return failField(field, value, 'must have a value that this release supports');
 }
 
 export function checkLength(field: string, list: readonly unknown[], max: number): void {

@@ -458,7 +458,7 @@ test('a log that its disk cannot open at broker start affects no other log, and 
     harness.logMessages.length = 0;
     await harness.start();
     await harness.pass(100);
-    expect(harness.logMessages).toContain('could not read a log: the log stays closed until the disk can read it');
+    expect(harness.logMessages).toContain('could not read a log: the log stays closed until it is readable again');
     expect([harness.find(8), harness.failureReports.at(-1)]).toEqual([{ type: 'opening' }, 'log-failed']);
     expect(await harness.produce(9, 'b')).toMatchObject({ type: 'done' });
     await harness.pass(10_000);

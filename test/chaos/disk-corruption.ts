@@ -15,7 +15,7 @@ import { runRecordsDuring } from './record-workload.ts';
 const noticedMsMax = 30_000;
 const lookMs = 100;
 const bitsMax = 4;
-const repairedMessage = 'repaired a damaged part of a log from another replica';
+const repairedMessage = 'repaired a damaged part of a log with data from another replica';
 
 export function runDiskCorruption(options: FaultWorkloadOptions): Promise<readonly string[]> {
   const settings = ['broker.scrub_rate=64MiB', 'broker.scrub_interval=1s'];

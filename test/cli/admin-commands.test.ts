@@ -78,11 +78,11 @@ describe('topic', () => {
       return stderr;
     };
     expect(await noteOf(createTopic, { replicas: '3', config: ['min.insync.replicas=5'] })).toBe(
-      'min.insync.replicas is 5, but the topic has only 3 replicas, so the value 3 is in effect\n',
+      'min.insync.replicas is 5, but the topic has only 3 replicas, so the effective value is 3\n',
     );
     expect(await noteOf(alterTopic, { config: ['min.insync.replicas=4'] })).toContain('is 4, but');
     expect(await noteOf(alterTopic, { config: ['min.insync.replicas=3'] })).toBe('');
-    expect(await noteOf(alterTopic, { replicas: '2', dryRun: true })).toContain('the value 2 is in effect');
+    expect(await noteOf(alterTopic, { replicas: '2', dryRun: true })).toContain('the effective value is 2');
     expect(await noteOf(alterTopic, { replicas: '2', reset: ['min.insync.replicas'], dryRun: true })).toBe('');
   });
 
@@ -91,7 +91,7 @@ describe('topic', () => {
     await cluster.start();
     const failure = failureOf(await cluster.run((context) => createTopic(context, 'carts', {})));
     expect(failure).toMatchObject({ exit: 'conflict', reason: 'INVALID_REPLICATION_FACTOR' });
-    expect(failure.message).toContain('add the role broker to a node');
+    expect(failure.message).toContain('add the broker role to a node');
   });
 
   test('a misspelled topic name is answered with the most similar one', async () => {
@@ -224,13 +224,13 @@ describe('cluster', () => {
     cluster.controller.addBrokers(3);
     cluster.controller.requestOrFail(topicNamed('orders', { partitionCount: 2, replicationFactor: 3 }));
     await cluster.start();
-    const problem = 'no other broker can receive 2 replicas of broker 3';
+    const problem = '2 replicas of broker 3 cannot move to another broker';
     const dryRun = await cluster.run((context) => drainBroker(context, '3', { dryRun: true }));
-    expect(dryRun.stdout).toContain(`broker 3 would drain: 0 replicas move to other brokers\n${problem}`);
+    expect(dryRun.stdout).toContain(`broker 3 would drain: 0 replicas to move to other brokers\n${problem}`);
     const plan = await cluster.run((context) => drainBroker(context, '3', { plan: true }));
     expect(plan.stdout).toContain(`no replica would move\n${problem}`);
     const drain = await cluster.run((context) => drainBroker(context, '3', {}));
-    expect(drain.stdout).toContain(`broker 3 drains: 0 replicas move to other brokers\n${problem}`);
+    expect(drain.stdout).toContain(`broker 3 is draining: 0 replicas to move to other brokers\n${problem}`);
     const health = await cluster.run((context) => clusterHealth(context));
     for (const { stdout } of [dryRun, plan, drain, health]) {
       expect(stdout).toContain(problem);

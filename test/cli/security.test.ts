@@ -64,7 +64,7 @@ test('an invitation works once, and only with its key', async () => {
 
   const guessed = await join2(`${listen}/${Buffer.alloc(24).toString('base64url')}`);
   expect(guessed.code).toBe(6);
-  expect(inviting.stderr).toContain('rejected a connection from 127.0.0.1 without the invitation');
+  expect(inviting.stderr).toContain('rejected a connection from 127.0.0.1, which did not present the invitation');
   // Two machines use the invitation at the same time.
   const codes = await Promise.all([join2(invitation), join2(invitation)].map(async (joined) => (await joined).code));
   expect(new Set(codes), 'an invitation signs one certificate').toEqual(new Set([0, 6]));
@@ -107,7 +107,7 @@ test('a node reads changed certificates, and keeps the old ones while the files 
   writeFileSync(join(folder, 'revoked'), 'admin/alice\nbob\n');
   await until('the node reads the revoked names', () => listenerTls.revoked?.has('admin/alice') === true);
   certificates.stop();
-  const aboutNames = 'the file revoked contains wrong names, which have no effect';
+  const aboutNames = 'the file "revoked" contains invalid names, which have no effect';
   expect(logged.slice(1)).toEqual(['uses changed certificates', aboutNames]);
   expect(Buffer.compare(listenerTls.cert, renewed)).toBe(0);
 });

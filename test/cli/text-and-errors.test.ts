@@ -68,8 +68,8 @@ test('a port without gRPC gets a hint that names the Kafka port first, and TLS o
 });
 
 test('the error for the deletion of __groups names the command that deletes a group', () => {
-  expect(withOptionNames({ exit: 'usage', message: 'delete single groups with DeleteGroup' }).message).toBe(
-    'delete single groups with `odradek group delete`',
+  expect(withOptionNames({ exit: 'usage', message: 'to delete a group, use DeleteGroup' }).message).toBe(
+    'to delete a group, use `odradek group delete`',
   );
 });
 

@@ -27,7 +27,7 @@ test('without a quorum, a producer warns once that its record waits, and reports
     void producer.send('orders', { value: 'during' }).then((written) => (offset = written.offset));
     return delay(clock, 50_000);
   });
-  expect(warnings()).toEqual(['warn: a partition cannot be written; the producer keeps trying']);
+  expect(warnings()).toEqual(['warn: the producer cannot write to a partition and keeps trying']);
   for (const node of stopped) node.start();
   await machine.run(({ clock }) => delay(clock, 20_000));
   expect(offset).toBe(1);
@@ -42,7 +42,7 @@ test('without a quorum, a new member of a group waits with a warning, and then r
     void consumer.next().then((record) => (value = String(record?.value)));
     return delay(clock, 50_000);
   });
-  expect(warnings()).toEqual(['warn: a call to the cluster fails; the client keeps trying']);
+  expect(warnings()).toEqual(['warn: a call to the cluster is failing; the client keeps trying']);
   for (const node of stopped) node.start();
   await machine.run(({ clock }) => delay(clock, 30_000));
   expect(value).toBe('before');

@@ -68,7 +68,7 @@ describe('client serdes', () => {
   test('a record that does not match its topic schema is rejected with the invalid field', () => {
     const encode = encoderOf(topic('orders', { key: string(), value: json(order) }));
     expect(() => encode({ value: '{}' })).toThrow(
-      'cannot send a record to orders: its key does not have the type that the topic defines',
+      'cannot send a record to orders: the record key does not have the type that the topic defines',
     );
     expect(encoderOf(topic('orders'))({ value: 'as it is' })).toMatchObject({ key: null, value: 'as it is' });
   });

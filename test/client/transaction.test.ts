@@ -222,5 +222,5 @@ test('a transaction fails if another program has written to a partition whose en
   const lacksRecord = client.transaction((transaction) =>
     transaction.expectEnd({ topic: 'accounts', partition: 0 }, 0),
   );
-  await expect(lacksRecord).rejects.toThrow('has no record for it');
+  await expect(lacksRecord).rejects.toThrow('writes no record to that partition');
 });

@@ -24,7 +24,7 @@ const withTypes = topic('chats', { value: string() });
 const kafkaMessage = { topic: 'orders', messages: [{ value: 'x' }] };
 
 test.each<[call: string, values: unknown[], message: string]>([
-  ['send', [kafkaMessage], 'the topic is an object; the first argument is the topic, and the second one is the data'],
+  ['send', [kafkaMessage], 'the topic is an object; pass the topic first and the data second'],
   ['send', ['orders', 'text'], `the record is "text"; use an object, such as { key: 'u1', value: 'a coat' }`],
   ['send', ['orders', [{ value: 'x' }]], 'the record is a list; to send several records, use sendMany'],
   ['send', ['orders'], 'the record is undefined; use an object'],

@@ -124,7 +124,7 @@ class TcpFrameStream implements OpenedStream {
   send(ownedParts: OwnedParts): void {
     if (this.#ownEnd !== undefined) return;
     assert(!this.#hasEnded, 'no message may follow after the opener has ended its direction');
-    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without credit of the stream');
+    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without flow-control credit');
     const bytes = bytesOf(ownedParts);
     const prefix = Buffer.alloc(lengthPrefix.bytes);
     lengthPrefix.write(prefix, 0, bytes);

@@ -268,7 +268,7 @@ browserTest('hostile contents of records are shown as text', async () => {
   }
   expect(await page.locator('main img, main script').count()).toBe(0);
   await page.getByRole('button', { name: 'Download value' }).click();
-  await tab.see('Error: the record has 10000060 bytes, and a response can contain');
+  await tab.see('Error: the record has 10000060 bytes, but a response can contain at most');
   await tab.goTo('topics/large/messages?open=0-0');
   const saved = await textOf(page.getByRole('button', { name: 'Download value' }).click());
   expect(saved.length).toBe(html.length + 900_000);
@@ -375,7 +375,7 @@ browserTest('a user changes the partitions, replicas and configs of a topic, and
   await tab.rowsOf('Partitions').nth(1).waitFor();
   const openMove = 'Move the replicas of partition 0';
   await tab.fillDialog('Move replicas', { 'Broker ids of the replicas': '3, 1, 2' }, openMove);
-  await tab.see('The replicas of partition 0 move to the brokers 3, 1, 2.');
+  await tab.see('The replicas of partition 0 are moving to the brokers 3, 1, 2.');
   await tab.capture('partitions');
   await page.getByRole('link', { name: 'Configs' }).click();
   await tab.fillDialog('Set config', { Value: '7200000' }, 'Edit retention.ms');
@@ -518,8 +518,7 @@ browserTest('a user stops a search', async () => {
 
 browserTest('a read-only console disables its buttons and shows the reason', async () => {
   const { page } = tab;
-  const reason =
-    'the HTTP port of this node allows no changes; use the command line, or set http.allow_changes to true';
+  const reason = 'the HTTP port of this node is read-only; use the command line, or set http.allow_changes to true';
   await page.route('**/', async (route) => {
     const html = await (await route.fetch()).text();
     const body = html.replace('</head>', `<meta name="read-only-reason" content="${reason}"></head>`);

@@ -167,7 +167,7 @@ test('ctrl-C during an outage says how to stop at once, and a second ctrl-C does
   child.stdin.write('second\n');
   await delay(100);
   child.kill('SIGINT');
-  await expect.poll(() => printed).toContain('press ctrl-C again to stop the command immediately');
+  await expect.poll(() => printed).toContain('press ctrl-C again to stop immediately');
   child.kill('SIGINT');
   await closed;
   node.child.kill('SIGCONT');

@@ -79,7 +79,9 @@ test('a killed leader is replaced before its session times out, and no warning i
   // The session of the killed broker starts again when the quorum has a new leader.
   const timesOf = (message: string) => events.filter(({ msg }) => msg === message).map(({ timeMs }) => timeMs);
   const fencedMs = Math.min(...timesOf('fenced a broker'));
-  const electedMs = Math.max(...timesOf('committed its first entry as leader').filter((timeMs) => timeMs < fencedMs));
+  const electedMs = Math.max(
+    ...timesOf('this voter committed its first entry as leader').filter((timeMs) => timeMs < fencedMs),
+  );
   expect(fencedMs - electedMs).toBeLessThan(brokerSessionMsDefault);
   for (const each of clients) each.close();
 });

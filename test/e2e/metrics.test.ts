@@ -66,7 +66,7 @@ test('a node reports liveness and readiness, and lists its HTTP pages', async ()
   expect(await waiting.page('/healthz')).toEqual({ status: 200, text: 'ok\n' });
   expect(await waiting.page('/readyz')).toEqual({
     status: 503,
-    text: 'the node is not ready: the broker has not registered with the controller since its start\n',
+    text: 'the node is not ready: the broker has started, but has not registered with the controller yet\n',
   });
   expect(await waiting.page('/missing')).toEqual({
     status: 404,

@@ -48,7 +48,7 @@ test.each([
   ['*a', 'contains a repetition without an expression before it'],
   ['a{2,1}', 'contains the invalid repetition {2,1}'],
   ['[b-a]', 'contains a range of characters in reverse order'],
-  ['(?=a)', 'contains an unknown kind of group after (?'],
+  ['(?=a)', 'contains an unknown type of group after "(?"'],
   ['(a)\\1', 'contains the unknown escape \\1'],
   ['a\\', 'contains the unknown escape \\'],
   ['((a{100}){100}){100}', 'contains too many repetitions'],

@@ -174,7 +174,7 @@ describe('a malformed message', () => {
     expect(decodeNames(16_001, 101)).toMatchObject({
       problem: {
         message:
-          'Metadata request: topics.name: the message has more than 100 texts that are longer than 16000 characters',
+          'Metadata request: topics.name: the message has more than 100 strings that are longer than 16000 characters',
       },
     });
   });

@@ -206,7 +206,7 @@ export const partitionMutants: readonly Mutant[] = [
     find: "if (generation !== this.#generation || this.#state !== 'open') return;",
     replace: "if (generation < 0 || this.#state !== 'open') return;",
     tests: by.logs,
-    breaks: /a progress report from before a truncation|the log must keep the order|P6: an electable replica/,
+    breaks: /a progress report from before a truncation|the offsets must satisfy|P6: an electable replica/,
   },
   {
     id: 'P-duplicate',
@@ -294,7 +294,7 @@ export const partitionMutants: readonly Mutant[] = [
     find: 'return this.#inFlight === undefined && !this.retryTimer.isRunning;',
     replace: 'return !this.retryTimer.isRunning;',
     tests: by.inSync,
-    breaks: /a leader has one in-sync proposal|only one proposal of in-sync/,
+    breaks: /a leader has one in-sync proposal|only one proposed ISR change/,
   },
   {
     id: 'P-joins-before-start',

@@ -13,7 +13,7 @@ export const producerMutants: readonly Mutant[] = [
     find: '    core.producers.replay(batch);\n',
     replace: '',
     tests: bySequences,
-    breaks: /I3: the producer table|I1: /,
+    breaks: /I3: a replay of the log must give the same producer table|I1: /,
   },
   {
     id: 'X39',

@@ -205,7 +205,7 @@ export const raftMutants: readonly Mutant[] = [
     id: 'X21',
     bug: 'the end of a write marks entries as durable that have replaced the written ones',
     file: 'src/raft/persistence.ts',
-    find: `    assert(this.#termAt(done.end.index) === done.end.term, 'a write must make only its own entries durable', () => ({
+    find: `    assert(this.#termAt(done.end.index) === done.end.term, 'the last entry of a completed write must still be in the log', () => ({
       end: done.end,
     }));
     assert(done.end.index >= this.#durableIndex, 'the durable index must never decrease', () => ({ end: done.end }));

@@ -351,7 +351,7 @@ export const securityMutants: readonly Mutant[] = [
     id: 'SEC36',
     bug: 'a token for another program gives access',
     file: 'src/adapters/token-issuer.ts',
-    find: "return refused('this node does not accept its audience');",
+    find: "return refused('it has no audience that this node accepts');",
     replace: 'void aud;',
     tests: ['test/adapters/token-issuer.test.ts'],
     breaks: /for another audience gives no access/,

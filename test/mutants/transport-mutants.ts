@@ -109,7 +109,7 @@ const plans: readonly Plan[] = [
     file: 'src/broker/replication/protocol.ts',
     find: 'if (this.#next + partitionsMax <= this.#numbersMax) return;',
     replace: 'return;',
-    breaks: /broken: a partition number is below its limit|more partitions than partition numbers/,
+    breaks: /broken: a partition number must be below the limit|more partitions than partition numbers/,
   },
   {
     id: 'T17',

@@ -62,7 +62,9 @@ test('a broker without the voter role needs a voter address, and is not a voter 
   const brokerOnly = { roles: ['broker'], nodeId: nodeId(3) } as const;
   expect(problemsOf(brokerOnly)).toBe('');
   expect(problemsOf({ ...brokerOnly, voters: [] })).toContain('needs the address of a voter');
-  expect(problemsOf({ ...brokerOnly, nodeId: nodeId(2) })).toContain('quorum.voters contains a voter with this id');
+  expect(problemsOf({ ...brokerOnly, nodeId: nodeId(2) })).toContain(
+    'has only the broker role, but its id is in quorum.voters',
+  );
   expect(problemsOf({ roles: [] })).toContain('a node needs a role');
 });
 

@@ -185,5 +185,5 @@ test.each(conversations ?? [])('%s: no message crashes a node, and invalid ones 
   await sendRandom(method, 5 * messageCount);
   const { reached } = log.cluster.simulation.world;
   const peer = path.includes('Replicate') ? 'replica' : 'voter';
-  expect(reached.get(`logged: rejected an invalid message of another ${peer}`)).toBeGreaterThan(0);
+  expect(reached.get(`logged: rejected an invalid message from another ${peer}`)).toBeGreaterThan(0);
 });

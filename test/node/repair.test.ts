@@ -7,7 +7,7 @@ import { deleteTopicRequestCodec } from '../../src/wire/api/topics.ts';
 import { testBatch } from '../partition/batch-fixture.ts';
 import { LogCluster } from './log-cluster.ts';
 
-const repairedLogLine = 'logged: repaired a damaged part of a log from another replica';
+const repairedLogLine = 'logged: repaired a damaged part of a log with data from another replica';
 /** Long texts, because most flipped bits must damage the records, not the header of their batch. */
 const sent = Array.from({ length: 30 }, (_, at) => `r${at}-`.padEnd(500, 'x'));
 

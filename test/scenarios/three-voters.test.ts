@@ -165,7 +165,7 @@ describe('changing the voter set', () => {
     await quorum.advance(3000);
     expect(
       quorum.simulation.world.reached.get(
-        'logged: the cluster contains this voter with another directory id, so this node does not vote',
+        'logged: the cluster has a different directory id for this voter, so this node does not vote',
       ),
     ).toBe(1);
     expect(wiped.voter?.describe().leaderId).toBeUndefined();

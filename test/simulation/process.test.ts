@@ -90,7 +90,9 @@ test('a stopped process that acts in a later turn fails the run', async () => {
   process.crash();
   process.start();
   expect(await simulation.run({ untilMs })).toBe('problem');
-  expect(simulation.world.problem?.what).toBe('an ended or paused process must not perform operations');
+  expect(simulation.world.problem?.what).toBe(
+    'a process must not perform operations while it is paused or after it has ended',
+  );
   expect(simulation.world.problem?.facts).toMatchObject({ process: 'n1', incarnation: 1 });
 });
 

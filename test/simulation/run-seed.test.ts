@@ -84,7 +84,7 @@ test('a core that does not converge in time fails the seed', async () => {
     3,
   );
   expect(report.problem).toMatchObject({
-    what: 'the healed machines must converge within the time limit',
+    what: 'after the faults end, the machines must converge within the time limit',
     facts: { core: ['n1', 'n2'] },
   });
 });

@@ -126,7 +126,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
 
   send(borrowedParts: OwnedParts): void {
     if (this.#isOver) return;
-    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without credit of the stream', {
+    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without flow-control credit', {
       method: this.#parts.method,
     });
     const bytes = bytesOf(borrowedParts);
@@ -177,7 +177,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     const { messageMsMax } = this.#parts.listenerLimits;
     if (!this.#inflow.isReading) this.#receivedBytes.pause(nowMs);
     else if (this.#receivedBytes.incompleteForMs(nowMs) > messageMsMax)
-      this.close(statusOf('resource-exhausted', `a message was not complete after ${messageMsMax} ms`));
+      this.close(statusOf('resource-exhausted', `a message did not arrive completely within ${messageMsMax} ms`));
   }
 
   /** Passes `status` only to the handler, and not to the client, because the connection is closing. */
@@ -268,7 +268,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
 
   #arrived(bytes: number): void {
     if (this.#isOver || this.#receivedBytes.onReceived(bytes, performance.now())) return;
-    this.#reset('incomplete messages exceed the memory limit');
+    this.#reset('partly received messages exceed the memory limit');
   }
 
   cutOff(): void {

@@ -44,7 +44,7 @@ export class RejectedConnections {
     const listener = formatEndpoint({ host: socket.localAddress ?? '', port: socket.localPort ?? 0 });
     socket.destroy();
     this.count += 1;
-    const sentence = 'rejecting connections: the listener or one client address has too many connections';
+    const sentence = 'rejecting connections: too many connections are open, in total or from one client address';
     this.#warnings.emit('limit', sentence, { listener, connectionsMax: this.#connectionsMax });
   }
 }

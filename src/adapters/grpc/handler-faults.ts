@@ -21,7 +21,11 @@ export class HandlerFaults {
   /** Returns the status for the caller. The status does not contain the details of the error. */
   handlerThrew(fault: unknown, facts: HandlerFacts): Status {
     if (fault instanceof InvariantError) this.#options.onFatal(fault);
-    else this.#options.eventLog.emit('error', 'a stream handler threw an error; the stream ends', { ...facts, fault });
+    else
+      this.#options.eventLog.emit('error', 'a stream handler threw an error, so the node closes the stream', {
+        ...facts,
+        fault,
+      });
     return statusOf('internal', `${facts.method} failed because of an internal error; see the log of this node`);
   }
 }

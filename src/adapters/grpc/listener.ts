@@ -173,7 +173,7 @@ export class GrpcListener implements Listener {
           if (errno !== badClientMagic) return;
           const peer = `${remoteAddress}:${remotePort}`;
           const why =
-            'the client does not use HTTP/2; Kafka clients use the port of kafka.listen, such as 9092, and clients with TLS need a port with TLS';
+            'the client does not use HTTP/2; Kafka clients use the port of kafka.listen, such as 9092; a TLS client needs a port with TLS enabled';
           this.#warnings.emit('wrong-port', 'closing a connection', { peer, why });
         });
       });
@@ -222,7 +222,7 @@ export class GrpcListener implements Listener {
     if (outcome.ok) return;
     this.#options.eventLog.emit(
       'warn',
-      'this version of grpc-js is not fully supported: streams are slower and have fewer limits',
+      'this version of grpc-js is not fully supported: streams are slower, and some of their limits are not enforced',
       {
         missing: outcome.problem.field,
       },

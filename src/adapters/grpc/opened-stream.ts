@@ -84,10 +84,10 @@ export class GrpcOpenedStream implements OpenedStream {
 
   send(ownedParts: OwnedParts): void {
     if (this.#isOver) return;
-    assert(!this.#ended, 'a client must not send a message after it has ended its direction of the stream', {
+    assert(!this.#ended, 'a client must not send a message after it has half-closed the stream', {
       method: this.#parts.method,
     });
-    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without credit of the stream', {
+    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without flow-control credit', {
       method: this.#parts.method,
     });
     const bytes = creditFor(ownedParts);

@@ -110,7 +110,7 @@ export function refuseOpenNetwork(
   if ((listenerTls !== undefined && !plaintextAllowed) || isLoopback(address)) return;
   if (!insecureNetworkAllowed)
     throw new FaultError(
-      'cannot listen on a public address without TLS: configure a certificate, or allow the insecure network',
+      'cannot listen on a public address without TLS: configure a certificate, or set security.allow_insecure_network',
       { host },
     );
   eventLog.emit('warn', 'clients without TLS can connect to a public address: every such client has full access', {

@@ -202,9 +202,9 @@ export class JsonApi {
     const name = host.replace(/:\d+$/, '').replaceAll(/[[\]]/g, '').toLowerCase();
     const isAddress = isIP(name) !== 0 || name === 'localhost';
     if (!isSecure && !isAddress && !this.options.hostNames.includes(name))
-      return `this node does not have the name ${quoted(name)}; use its IP address, or set api.advertise to this name`;
+      return `this node does not have the host name ${quoted(name)}; use the IP address of the node, or set api.advertise to this name`;
     if (origin === undefined || origin.replace(/^https?:\/\//, '') === host) return undefined;
-    return `the request comes from a page of ${quoted(origin)}, but only pages of this node can call the API`;
+    return `the request comes from a web page at ${quoted(origin)}, but only pages served by this node can call the API`;
   }
 
   /** Encodes an error as JSON, even if the client uses binary messages. */
@@ -355,7 +355,7 @@ class JsonStream implements AcceptedStream, Closable {
 
   send(borrowedParts: OwnedParts): void {
     if (this.#isOver) return;
-    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without credit of the stream', {
+    assert(this.#outflow.creditBytes > 0, 'a message must not be sent without flow-control credit', {
       method: this.#call.method,
     });
     const { messageBytesMax } = this.#api.options.limits;
@@ -539,7 +539,7 @@ function splitEnvelopes(body: Buffer): Result<readonly Buffer[], string> {
     const start = at + prefixBytes;
     const end = start <= body.length ? start + body.readUInt32BE(at + 1) : Infinity;
     if (end > body.length || body[at] !== 0)
-      return refused('each message must begin with a byte 0 and the length of the message in four bytes');
+      return refused('each message must begin with a zero byte, followed by the message length in four bytes');
     if (messages.length === envelopesMax) return refused(`it has more than ${envelopesMax} messages`);
     messages.push(body.subarray(start, end));
     at = end;
@@ -591,7 +591,7 @@ function invalid(method: string, why: string): Status {
 }
 
 function incomplete(method: string): Status {
-  const message = `the request to ${method} was not complete after ${bodyMsMax} ms; send the complete request at once`;
+  const message = `the request to ${method} did not arrive completely within ${bodyMsMax} ms; send the whole request without pauses`;
   return statusOfError('request-timed-out', message, { limit: 'bodyMsMax', value: bodyMsMax });
 }
 
@@ -600,7 +600,7 @@ function tooLarge(method: string): Status {
   return statusOfError('invalid-request', message, { limit: 'bodyBytesMax', value: bodyBytesMax });
 }
 
-const tooManyBytes = statusOfError('limit-reached', 'this node receives too many large requests; retry later', {});
+const tooManyBytes = statusOfError('limit-reached', 'this node is receiving too many large requests; retry later', {});
 
 /**
  * Defines `Uint8Array.prototype.toBase64`, which is built into Node.js 25 and later. Without this function,

@@ -286,5 +286,5 @@ const certificateRequired: HttpPage = {
 const permissionRequired: HttpPage = {
   status: 403,
   contentType: 'text/plain',
-  text: 'this page requires the permission to describe the cluster; an administrator can add it with `odradek acl allow USER describe cluster`\n',
+  text: 'this page requires the permission to describe the cluster; an administrator can grant the permission with `odradek acl allow USER describe cluster`\n',
 };

@@ -97,7 +97,7 @@ class LevelKeyValueStore implements KeyValueStore {
       try {
         await this.#database.batch(this.#operationsOf(writes, sync), { sync });
       } catch (cause) {
-        this.#writeFault = this.#fault('batch', 'a batch failed, and the store accepts no more batches', cause);
+        this.#writeFault = this.#fault('batch', 'a write batch failed, so the store rejects all further writes', cause);
         throw this.#writeFault;
       }
     });

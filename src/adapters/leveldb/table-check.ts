@@ -211,7 +211,8 @@ async function readWhole(disk: Disk, path: string): Promise<Uint8Array | undefin
 }
 
 export function findTableProblem(table: Buffer, { sizeBytes }: Pick<LiveTable, 'sizeBytes'>): string | undefined {
-  if (table.length !== sizeBytes || sizeBytes < footerBytes) return 'the size of the table differs from the manifest';
+  if (table.length !== sizeBytes || sizeBytes < footerBytes)
+    return 'the size of the table differs from the size in the manifest';
   const footer = table.subarray(table.length - footerBytes);
   if (footer.readBigUInt64LE(footerBytes - 8).toString(16) !== magic) return 'the footer of the table is invalid';
   const handles = new LevelBytes(footer);
@@ -221,7 +222,7 @@ export function findTableProblem(table: Buffer, { sizeBytes }: Pick<LiveTable, '
     ['metaindex', metaindex],
     ['index', index],
   ] as const)
-    if (!isWhole(table, block)) return `the checksum of the ${name} of the table does not match`;
+    if (!isWhole(table, block)) return `the checksum of the ${name} block does not match`;
   // Odradek's stores are not compressed. This check ignores compressed tables.
   if (isCompressed(table, metaindex) || isCompressed(table, index)) return undefined;
   const blocks = [...handlesIn(table, metaindex), ...handlesIn(table, index)];

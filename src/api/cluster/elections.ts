@@ -67,5 +67,5 @@ export function uncleanElectionProblem(image: MetadataImage, partition: Partitio
   const withData = brokerIds.filter((brokerId) => hasReplica(image, partition, brokerId));
   if (withData.length === 0)
     return `the disks of all brokers of the partition were replaced (${brokerIds.join(', ')}); run "odradek cluster health"`;
-  return `no broker with the data of the partition is running (${withData.join(', ')}); start one of these brokers`;
+  return `the brokers that have the data of the partition are not running (${withData.join(', ')}); start one of these brokers`;
 }

@@ -144,7 +144,7 @@ function brokerFindings({ quorum, image: { brokers, topics }, silentNodes }: Hea
         code: 'NO_BROKERS',
         severity: topics.size === 0 ? 'notice' : 'critical',
         summary: 'the cluster has no broker, so no topic can be created',
-        remedy: 'add the role broker to a node: node.roles=quorum,broker. Or start another node with this role',
+        remedy: 'add the broker role to a node: node.roles=quorum,broker. Or start another node with this role',
         ...about([]),
       },
     ];
@@ -273,9 +273,9 @@ function partitionFindings(image: MetadataImage): HealthFinding[] {
     {
       code: 'PARTITION_LEADERLESS',
       severity: 'critical',
-      summary: `${of(found.failed.length, 'partition')} cannot be written or read, because an in-sync replica has failed and no other replica can lead`,
+      summary: `${of(found.failed.length, 'partition')} cannot be written or read, because an in-sync replica has failed and no other replica can become the leader`,
       remedy:
-        'read the log of the broker with the failed replica to find the reason: lost records, an unfinished repair, or a full disk. ' +
+        'find the reason in the log messages of the broker that has the failed replica: lost records, an unfinished repair, or a full disk. ' +
         'If the records cannot be recovered, elect a leader without these records: ' +
         'odradek partition elect TOPIC --unclean',
       ...about(found.failed),
@@ -357,7 +357,7 @@ function drainFindings(image: MetadataImage): HealthFinding[] {
  */
 export function unmovableReplicas(brokerId: BrokerId, count: number): Pick<HealthFinding, 'summary' | 'remedy'> {
   return {
-    summary: `no other broker can receive ${of(count, 'replica')} of broker ${brokerId}, because a broker can have only one replica of a partition`,
+    summary: `${of(count, 'replica')} of broker ${brokerId} cannot move to another broker, because a broker can have only one replica of a partition`,
     remedy:
       'start or add another broker, or lower the replication factor of the topics: ' +
       'odradek topic alter TOPIC --replicas COUNT',

@@ -90,7 +90,7 @@ export function nodeMethods(options: NodeMethodsOptions): Readonly<Record<'Descr
 const noLevels: ApiProblem = {
   error: 'not-found',
   message:
-    'the log level of this node cannot change, because its log always contains all events; filter the log instead',
+    'the log level of this node cannot be changed, because the node always logs all events; filter the log instead',
 };
 
 function findEndpoints({ metadata, describeQuorum }: NodeMethodsOptions, nodeId: NodeId): NodeEndpoints | undefined {

@@ -42,7 +42,7 @@ export function groupProblem(group: GroupId | undefined, end: Exclude<GroupOutco
     case 'outcome-unknown':
       return {
         error: 'outcome-unknown',
-        message: `the coordinator of ${name} did not respond; send the same request again: a repeated request has no second effect`,
+        message: `the coordinator of ${name} did not respond; send the same request again, which is safe because it is idempotent`,
       };
     default:
       return assertUnreachable(end);
@@ -69,7 +69,7 @@ function refusalProblem(name: string, problem: GroupRefusal): ApiProblem {
     case 'instance-in-use':
       return {
         error: 'fenced-instance-id',
-        message: `another process has joined ${name} as instance ${problem.instanceId}; stop this process, or give it another instance_id`,
+        message: `another process has joined ${name} as instance ${problem.instanceId}; stop your process, or give your process another instance_id`,
       };
     case 'fenced-member-epoch':
       return {
@@ -91,7 +91,7 @@ function refusalProblem(name: string, problem: GroupRefusal): ApiProblem {
     case 'other-protocol':
       return {
         error: 'inconsistent-group-protocol',
-        message: `the members of ${name} use another group protocol than this request; stop all members first, or use another group`,
+        message: `the members of ${name} and this request use different group protocols; stop all members first, or use another group`,
         metadata: { members: String(problem.members) },
       };
     case 'inconsistent-protocol':
@@ -105,7 +105,10 @@ function refusalProblem(name: string, problem: GroupRefusal): ApiProblem {
     case 'unknown-partition':
       return unknownPartition(name);
     case 'unverified-transaction':
-      return { error: 'invalid-transaction-state', message: `${name} is not in the open transaction of the producer` };
+      return {
+        error: 'invalid-transaction-state',
+        message: `${name} is not part of the open transaction of the producer`,
+      };
     case 'fenced-producer':
       return fencedProducer;
     case 'invalid':

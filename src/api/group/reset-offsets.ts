@@ -139,7 +139,7 @@ function noPartitionsSelected(group: GroupId): ApiProblem {
     error: 'invalid-request',
     message: `group ${JSON.stringify(group)} has no committed offsets; name the topics in the field partitions`,
     violations: [
-      { field: 'partitions', description: 'the field partitions is empty, and the group has no committed offsets' },
+      { field: 'partitions', description: 'the "partitions" field is empty, and the group has no committed offsets' },
     ],
   };
 }

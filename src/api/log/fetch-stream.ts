@@ -281,6 +281,6 @@ function nameOf({ topicId, partition }: PartitionRef): string {
 
 const tooManySubscriptions: ApiProblem = {
   error: 'limit-reached',
-  message: `a stream can read ${subscriptionsMax} partitions (subscriptionsMax); open another stream for the other partitions`,
+  message: `a stream can read at most ${subscriptionsMax} partitions (subscriptionsMax); open another stream for the other partitions`,
   metadata: { limit: 'subscriptionsMax', value: String(subscriptionsMax) },
 };

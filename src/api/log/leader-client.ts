@@ -104,7 +104,7 @@ export class LeaderClient {
       if (!results.ok) return results;
       const [result] = results.value;
       if (result === undefined)
-        return refused({ error: 'internal', message: `the response of the leader to ${method.name} is empty; retry` });
+        return refused({ error: 'internal', message: `the leader sent an empty response to ${method.name}; retry` });
       return result.problem === undefined ? ok(result as Value) : refused(result.problem);
     });
   }

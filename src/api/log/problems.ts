@@ -82,7 +82,7 @@ function produceProblem(problem: Exclude<ProduceProblem, FetchProblem>): Partiti
         error: 'unknown-producer',
         message:
           'the partition does not know this producer id, and has not written the batch. ' +
-          'The outcome of earlier attempts without a response stays unknown; ' +
+          'If an earlier attempt got no response, its outcome is still unknown; ' +
           'get a new id from InitProducer with newest=true, and start at sequence number 0',
       };
     case 'duplicate-sequence':
@@ -99,13 +99,19 @@ function produceProblem(problem: Exclude<ProduceProblem, FetchProblem>): Partiti
     // Only transaction coordinators get the following error, because only they write transaction markers.
     case 'fenced-coordinator':
     case 'other-transaction':
-      return { error: 'leader-not-available', message: 'the marker belongs to another transaction' };
+      return {
+        error: 'leader-not-available',
+        message: 'the transaction marker belongs to another transaction, or comes from a fenced coordinator',
+      };
     case 'offsets-exhausted':
-      return { error: 'limit-reached', message: 'the partition has no free offsets; write to another partition' };
+      return {
+        error: 'limit-reached',
+        message: 'the partition has reached the maximum offset; write to another partition',
+      };
     case 'end-offset-conflict':
       return {
         error: 'end-offset-conflict',
-        message: `the partition ends at offset ${problem.logEndOffset}, and not at the expected end offset; read the new records, then decide whether to write the batch`,
+        message: `the partition ends at offset ${problem.logEndOffset}, which is not the expected end offset; read the new records, then decide whether to write the batch`,
       };
     case 'disk-full':
       return diskFull;
@@ -151,7 +157,7 @@ const unknownOutcomeReasons: Readonly<Record<UnknownOutcome, string>> = {
   'leadership-lost': 'the leader of the partition has changed',
   'timed-out': 'too few replicas acknowledged the batch in time',
   'log-failed': 'the disk of the leader failed',
-  'limit-reached': 'too many batches wait for acknowledgements',
+  'limit-reached': 'too many batches are waiting for acknowledgements',
 };
 
 export function outcomeProblem(
@@ -194,7 +200,7 @@ function notLeader({ image, place }: PartitionContext, { leader, leaderEpoch }: 
   const where = broker === undefined ? '' : ` at ${broker.endpoints.api}`;
   return {
     error: 'not-leader',
-    message: `broker ${leader}${where} leads this partition; send the request to this broker`,
+    message: `broker ${leader}${where} leads this partition; send the request to that broker`,
     leader: hint,
   };
 }

@@ -142,6 +142,6 @@ class ProduceStream implements StreamHandlers, OpenStream {
 
 const tooManyRequests: ApiProblem = {
   error: 'limit-reached',
-  message: `${requestsWaitingMax} requests of this stream wait for a response (requestsWaitingMax); put more records into each request`,
+  message: `${requestsWaitingMax} requests on this stream are already waiting for a response (requestsWaitingMax); put more records into each request`,
   metadata: { limit: 'requestsWaitingMax', value: String(requestsWaitingMax) },
 };

@@ -295,7 +295,7 @@ async function verifyTransaction(
     };
   return {
     error: 'invalid-transaction-state',
-    message: 'the transaction is not open in this partition; abort it, and begin another transaction',
+    message: 'the transaction is not open in this partition; abort the transaction, and begin a new one',
   };
 }
 
@@ -328,7 +328,7 @@ export function currentProblem(
 const tooManyBytesWaiting: PartitionError = {
   error: 'limit-reached',
   message:
-    'too many bytes wait for acknowledgements (limits.connection_memory, limits.memory); ' +
+    'too many bytes are waiting for acknowledgements (limits.connection_memory, limits.memory); ' +
     'wait for responses, then retry',
 };
 

@@ -52,7 +52,7 @@ export async function createMissingTopics(
 const noBrokerYet: ApiProblem = {
   error: 'node-starting',
   message:
-    'the cluster has no active broker that can store records; retry. If no node has the role broker, add this role to a node: ' +
+    'the cluster has no active broker that can store records; retry. If no node has the broker role, add this role to a node: ' +
     'node.roles=quorum,broker',
   retryAfterMs: 100,
 };

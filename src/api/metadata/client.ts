@@ -31,7 +31,7 @@ export function findInternalTopicProblem(image: MetadataImage, command: Metadata
   if (command.type === 'delete-topic')
     return internalTopicProblem(
       name,
-      name === groupsTopic ? 'delete single groups with DeleteGroup' : 'it stores the state of all transactions',
+      name === groupsTopic ? 'to delete a group, use DeleteGroup' : 'it stores the state of all transactions',
     );
   return command.partitionCount === undefined
     ? undefined

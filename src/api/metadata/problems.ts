@@ -119,7 +119,7 @@ function noReassignment({ name, partition }: { name: string; partition: number }
 function tooFewBrokers({ wanted, available }: { wanted: number; available: number }): ApiProblem {
   const remedy =
     available === 0
-      ? 'if the brokers are starting, wait until ListBrokers shows them as active; if the list is empty, add the role broker to a node: node.roles=quorum,broker'
+      ? 'if the brokers are starting, wait until ListBrokers shows them as active; if ListBrokers shows no brokers, add the broker role to a node: node.roles=quorum,broker'
       : 'start more brokers, and wait until ListBrokers shows them as active, or use a lower replication factor';
   return {
     error: 'invalid-replication-factor',
@@ -240,7 +240,7 @@ function brokerProblem(problem: BrokerRefusal): ApiProblem {
     case 'cluster-id-mismatch':
       return {
         error: 'cluster-id-mismatch',
-        message: `the broker belongs to cluster ${problem.named}, and this is cluster ${problem.ours}; correct the addresses in quorum.voters`,
+        message: `the broker belongs to cluster ${problem.named}, but the controller belongs to cluster ${problem.ours}; correct the addresses in quorum.voters`,
         metadata: { cluster_id: problem.ours },
       };
     case 'broker-id-in-use':

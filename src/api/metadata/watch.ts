@@ -287,6 +287,6 @@ const stopping: ApiProblem = {
 
 const tooManyWatchers: ApiProblem = {
   error: 'limit-reached',
-  message: `this node already serves ${watchersMax} watches of the metadata (watchersMax); use another node`,
+  message: `this node already serves ${watchersMax} metadata watch streams (watchersMax); use another node`,
   metadata: { limit: 'watchersMax', value: String(watchersMax) },
 };

@@ -42,12 +42,12 @@ export function refusalProblem(problem: QuorumRefusal): ApiProblem {
     case 'term-not-committed':
       return notNow('the new leader has not committed an entry of its term yet; retry');
     case 'change-in-progress':
-      return notNow('another change of the voters is in progress; retry when it is finished');
+      return notNow('another change of the voter set is in progress; retry when that change has finished');
     case 'last-voter':
       return notNow('the last voter of a quorum cannot be removed; add another voter first');
     case 'catch-up-timed-out':
       return notNow(
-        'the new voter did not receive the log in time; check that the new voter runs and is reachable, then retry',
+        'the new voter did not receive the log in time; check that the new voter is running and reachable, then retry',
       );
     case 'limit-reached':
       return {

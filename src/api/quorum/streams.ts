@@ -159,7 +159,7 @@ class SnapshotSender implements ResponseSender {
 
 const tooMany: ApiProblem = {
   error: 'limit-reached',
-  message: `this node already sends ${snapshotsMax} snapshots (snapshotsMax); retry later, or call another node`,
+  message: `this node is already sending ${snapshotsMax} snapshots (snapshotsMax); retry later, or call another node`,
   metadata: { limit: 'snapshotsMax', value: String(snapshotsMax) },
   retryAfterMs: 1000,
 };

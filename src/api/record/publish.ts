@@ -149,7 +149,7 @@ const noOffset: ApiProblem = {
 
 const tooManyCalls: ApiProblem = {
   error: 'limit-reached',
-  message: `${waitingMax} calls wait to write to this partition; put more records into each call, or use LogService`,
+  message: `${waitingMax} calls are already waiting to write to this partition; put more records into each call, or use LogService`,
 };
 
 interface PartitionRecords {

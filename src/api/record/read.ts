@@ -90,11 +90,11 @@ async function findReadRange(
 function offsetsOfMany(topic: string, count: number): ApiProblem {
   return {
     error: 'invalid-request',
-    message: `an offset applies to one partition, but the request reads ${count} partitions of topic ${topic}; name one partition in the field partitions`,
+    message: `an offset applies to one partition, but the request reads ${count} partitions of topic ${topic}; name one partition in the "partitions" field`,
     violations: [
       {
         field: 'partitions',
-        description: 'the field partitions must name exactly one partition if the request has an offset',
+        description: 'the "partitions" field must name exactly one partition if the request has an offset',
       },
     ],
   };

@@ -136,9 +136,7 @@ function checkJson(text: string, json: JsonValue): { readonly json: JsonValue } 
   if (depthOf(text) > jsonDepthMax) return `the value is JSON with more than ${jsonDepthMax} nested levels`;
   if (halfCharacter.test(JSON.stringify(json)))
     return 'the value contains half of a UTF-16 surrogate pair, which protobuf cannot encode';
-  return hasInexactNumber(text)
-    ? 'the value contains a number that a 64-bit floating-point number cannot store'
-    : { json };
+  return hasInexactNumber(text) ? 'the value contains a number that a 64-bit float cannot represent exactly' : { json };
 }
 
 /**
@@ -277,7 +275,7 @@ export class RecordPages {
       if (!this.#isInRange(cursor)) continue;
       this.#range.next = offsetAfter(cursor.offset, 1);
       if (cursor.headerCount > headersMax) {
-        const why = `the record has ${cursor.headerCount} headers, and a response can contain ${headersMax}; ${useConsumer}`;
+        const why = `the record has ${cursor.headerCount} headers, but a response can contain at most ${headersMax}; ${useConsumer}`;
         unreadable.push(this.#skipped({ firstOffset: cursor.offset, lastOffset: cursor.offset, why }));
         continue;
       }
@@ -289,7 +287,7 @@ export class RecordPages {
       const completeBytes = sizes.reduce((sum, size) => sum + size, 0);
       const sizeBytes = Math.min(completeBytes, recordBytesMax);
       if (sizeBytes > responseBytesMax) {
-        const why = `the record has ${sizeBytes} bytes, and a response can contain ${responseBytesMax}; ${useConsumer}`;
+        const why = `the record has ${sizeBytes} bytes, but a response can contain at most ${responseBytesMax}; ${useConsumer}`;
         unreadable.push(this.#skipped({ firstOffset: cursor.offset, lastOffset: cursor.offset, why }));
         continue;
       }

@@ -51,7 +51,7 @@ export function searchRecords(options: RecordServiceContext): Method {
 
 const tooManySearches: ApiProblem = {
   error: 'limit-reached',
-  message: `too many searches run on this node (searchesMax=${searchesMax}); stop a search, retry later, or call another node`,
+  message: `too many searches are running on this node (searchesMax=${searchesMax}); stop a search, retry later, or call another node`,
   metadata: { limit: 'searchesMax', value: String(searchesMax) },
   retryAfterMs: 1000,
 };

@@ -215,7 +215,7 @@ function openIfValid(
  */
 const loginEnded = statusOf(
   'unavailable',
-  'the token of this client has expired, or its password was changed; repeat the call with a new token or password',
+  'the token of this client has expired, or the password of the user was changed; repeat the call with a new token or password',
 );
 
 const noTokens: ApiProblem = {
@@ -231,6 +231,6 @@ const noKeys: ApiProblem = {
 
 const tooManyEarlyBytes: ApiProblem = {
   error: 'limit-reached',
-  message: 'too many requests wait until this node has checked their passwords; retry',
+  message: 'too many requests are waiting for a password check on this node; retry',
   retryAfterMs: 100,
 };

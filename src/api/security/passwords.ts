@@ -265,20 +265,20 @@ const wrongPassword: ApiProblem = {
 
 const tooManyGuesses: ApiProblem = {
   error: 'limit-reached',
-  message: 'this address has sent too many wrong passwords of this user; retry later with the correct password',
+  message: 'this address has sent too many wrong passwords for this user; retry later with the correct password',
   retryAfterMs: 1000,
 };
 
 const tooManyLogins: ApiProblem = {
   error: 'limit-reached',
-  message: `${waitingMax} logins from this address wait on this node; retry later, or use a certificate`,
+  message: `${waitingMax} logins from this address are already pending on this node; retry later, or use a certificate`,
   metadata: { limit: 'waitingMax', value: String(waitingMax) },
   retryAfterMs: 1000,
 };
 
 const tooManyLoginsInTotal: ApiProblem = {
   error: 'limit-reached',
-  message: 'too many logins wait on this node; retry later, or use a certificate',
+  message: 'too many logins are pending on this node; retry later, or use a certificate',
   metadata: { limit: 'totalWaitingMax', value: String(totalWaitingMax) },
   retryAfterMs: 1000,
 };

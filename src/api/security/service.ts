@@ -158,7 +158,11 @@ const onlyForAdministrators: ApiProblem = {
 /** Returns an error if the user name or the password is not valid. The error does not contain the password. */
 function findPasswordProblem({ user, password, passwordHashes }: SetPasswordRequest): ApiProblem | undefined {
   if (!isUserName(user))
-    return atField('invalid-request', 'user', 'a user name must have 1 to 64 letters, digits or characters of . _ @ -');
+    return atField(
+      'invalid-request',
+      'user',
+      'a user name must have 1 to 64 characters: letters, digits, ".", "_", "@" or "-"',
+    );
   if (passwordHashes.length > 0)
     return password === ''
       ? undefined

@@ -73,6 +73,6 @@ function pageAfter<Key extends OrderedKey, Value>(
 const otherToken: ApiProblem = {
   error: 'invalid-request',
   message:
-    'the page_token belongs to another list; omit it for the first page, then use the next_page_token of each page',
+    'the page_token belongs to another list; omit the token for the first page, then use the next_page_token of each page',
   violations: [{ field: 'page_token', description: 'the page token belongs to another list' }],
 };

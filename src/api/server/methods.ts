@@ -130,7 +130,7 @@ function tooLarge({ method, bytes, bytesMax }: { method: string; bytes: number; 
 function incomplete(method: string): ApiProblem {
   return {
     error: 'request-timed-out',
-    message: `the request to ${method} was not complete after ${requestArrivalMsMax} ms; send the message and close the sending side`,
+    message: `the request to ${method} did not arrive completely within ${requestArrivalMsMax} ms; send the message, then half-close the call`,
     metadata: { limit: 'requestArrivalMsMax', value: String(requestArrivalMsMax) },
   };
 }

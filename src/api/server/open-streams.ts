@@ -28,5 +28,5 @@ export class OpenStreams {
 
 const stopping: ApiProblem = {
   error: 'node-stopping',
-  message: 'this node is stopping; refresh the metadata and continue at the new leader',
+  message: 'this node is stopping; refresh the metadata and connect to the new leader',
 };

@@ -99,7 +99,7 @@ function notFound(what: string): ReflectionAnswer {
   return {
     type: 'problem',
     statusCode: statusCodes['not-found'],
-    message: `the public API of this node has no ${what}; request list_services for the names of its services`,
+    message: `the public API of this node has no ${what}; to get the service names, send a list_services request`,
   };
 }
 export const reflectionServiceNames = [
@@ -196,7 +196,7 @@ class ReflectionCall implements StreamHandlers {
 function tooManyQuestions(): ApiProblem {
   return {
     error: 'limit-reached',
-    message: `${questionsWaitingMax} reflection requests wait for their responses (questionsWaitingMax); read the responses before you send more requests`,
+    message: `${questionsWaitingMax} reflection requests are already waiting for a response (questionsWaitingMax); read the responses before you send more requests`,
     metadata: { limit: 'questionsWaitingMax', value: String(questionsWaitingMax) },
   };
 }

@@ -202,10 +202,10 @@ class OpenCalls {
     if (isForwarded(caller)) return undefined;
     const ofConnection = this.#byConnection.usedBy(caller.peer);
     if (ofConnection >= Math.max(callsPerConnectionMin, free / connectionPart))
-      return `${ofConnection} calls are open on this connection, which is the current maximum of a connection`;
+      return `${ofConnection} calls are open on this connection, which is the current limit per connection`;
     const address = addressOf(caller);
     if (this.#byAddress.hasRoomForAddress(address, free)) return undefined;
-    return `${this.#byAddress.usedBy(address)} calls are open from address ${address}, which is the current maximum of an address`;
+    return `${this.#byAddress.usedBy(address)} calls are open from address ${address}, which is the current limit per address`;
   }
 }
 

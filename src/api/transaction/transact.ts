@@ -182,7 +182,7 @@ function findRequestProblem(image: MetadataImage, request: TransactRequest): Api
     if (isInternalTopic(name)) return internalTopicProblem(name, 'write to another topic');
     if (ofPartition.length > batchesPerPartitionMax)
       return invalid(
-        `partition ${partition} of topic ${name} gets ${ofPartition.length} batches, and the maximum is ${batchesPerPartitionMax}; send larger batches, or split the transaction`,
+        `the transaction has ${ofPartition.length} batches for partition ${partition} of topic ${name}, but the maximum is ${batchesPerPartitionMax}; send larger batches, or split the transaction`,
       );
   }
   // The batches may already be transactional: an earlier attempt of this request may have written the producer id into

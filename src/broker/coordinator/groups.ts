@@ -262,7 +262,7 @@ export class GroupCoordinatorService implements GroupCoordinators {
       perform: (effect, actions) => {
         if (effect.type === 'answer') return actions.answer(effect.callId, effect.outcome);
         const { records, lease } = effect;
-        assert(opened.log !== undefined, 'a coordinator writes only after its log was loaded');
+        assert(opened.log !== undefined, 'a coordinator must load its log before it writes');
         return actions.awaitWrite(opened.log.write(lease === undefined ? records : [lease, ...records]));
       },
       onFatal,

@@ -167,8 +167,12 @@ function logOutcome(eventLog: EventLog, key: Readonly<Record<string, unknown>>, 
   for (const { firstOffset, lastOffset, why } of unreadable)
     eventLog.emit('warn', 'compaction kept unreadable records', { ...key, firstOffset, lastOffset, why });
   for (const baseOffset of oversized)
-    eventLog.emit('warn', 'compaction kept a batch that would grow too much; later tombstones may not expire', {
-      ...key,
-      baseOffset,
-    });
+    eventLog.emit(
+      'warn',
+      'compaction left a batch unchanged, because the rewritten batch would be too large; later tombstones may not expire',
+      {
+        ...key,
+        baseOffset,
+      },
+    );
 }

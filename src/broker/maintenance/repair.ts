@@ -101,7 +101,7 @@ export class LogRepairer {
       });
       if (outcome.type === 'changed') return true;
       if (outcome.type === 'repaired') {
-        eventLog.emit('warn', 'repaired a damaged part of a log from another replica', {
+        eventLog.emit('warn', 'repaired a damaged part of a log with data from another replica', {
           ...key,
           from: range.from,
           to: range.to,

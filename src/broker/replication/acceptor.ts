@@ -190,7 +190,7 @@ export class ReplicaAcceptor {
     const frame = this.#options.codec.decode(ownedMessage);
     if (!frame.ok) this.#refuse(call, frame.problem.why);
     else if ((frame.value.type === 'hello') !== (sender === undefined))
-      this.#refuse(call, 'a stream must start with a hello message and contain only one');
+      this.#refuse(call, 'a stream must start with a hello message and must not contain a second hello');
     else if (frame.value.type === 'messages' && sender !== undefined) this.#onMessages(call, sender, frame.value);
     else if (frame.value.type === 'hello') {
       timer.cancel();

@@ -122,12 +122,12 @@ export const logCloseReasons = {
   full: {
     retryMs: 1000,
     closed: 'the disk is full: a log is closed until there is free space',
-    reopened: 'opened a log again: the disk has free space',
+    reopened: 'reopened a log: the disk has free space again',
   },
   unreadable: {
     retryMs: 10_000,
-    closed: 'could not read a log: the log stays closed until the disk can read it',
-    reopened: 'opened a log again: the disk can read the log',
+    closed: 'could not read a log: the log stays closed until it is readable again',
+    reopened: 'reopened a log: the log is readable again',
   },
 } as const;
 

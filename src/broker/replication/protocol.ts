@@ -75,9 +75,13 @@ export class AssignedPartitionNumbers {
    * change its partition within a frame.
    */
   beginFrame(partitionsMax: number): void {
-    assert(partitionsMax <= this.#numbersMax, 'a frame must not contain more partitions than a stream has numbers', {
-      partitionsMax,
-    });
+    assert(
+      partitionsMax <= this.#numbersMax,
+      'the partition count of a frame must not exceed the limit on partition numbers per stream',
+      {
+        partitionsMax,
+      },
+    );
     if (this.#next + partitionsMax <= this.#numbersMax) return;
     this.#numbers.clear();
     this.#next = 0;
@@ -91,7 +95,7 @@ export class AssignedPartitionNumbers {
     const known = this.#numbers.get(key.topicId)?.get(key.partition);
     if (known !== undefined) return known;
     const number = this.#next;
-    assert(number < this.#numbersMax, 'a partition number must be below its limit', { number });
+    assert(number < this.#numbersMax, 'a partition number must be below the limit of the stream', { number });
     this.#next += 1;
     const ofTopic = this.#numbers.get(key.topicId) ?? new Map<number, number>();
     this.#numbers.set(key.topicId, ofTopic.set(key.partition, number));

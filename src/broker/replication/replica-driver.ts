@@ -94,7 +94,10 @@ async function truncateLog(log: PartitionLog, end: Offset): Promise<void> {
   const placeholder = await findPlaceholderAt(log, end);
   const newEnd = await log.truncate(end);
   if (newEnd === end) return;
-  assert(placeholder !== undefined && newEnd < end, 'a log must be truncated at the end of a batch', { end, newEnd });
+  assert(placeholder !== undefined && newEnd < end, 'a log must be truncated only at a batch boundary', {
+    end,
+    newEnd,
+  });
   await log.append([storedBatch(placeholderBatch({ ...placeholder, baseOffset: newEnd, nextOffset: end }))]);
   await log.flush();
 }
@@ -118,8 +121,8 @@ const logMessages = {
   'became-idle': ['debug', 'stopped replicating a partition'],
   'leadership-established': ['debug', 'the leader has determined the high watermark and can serve requests'],
   'possible-loss': ['error', 'records of a partition may be lost because of an unclean leader election'],
-  'push-refused': ['warn', 'rejected batches from the leader: they do not follow the end of the log'],
-  'message-rejected': ['error', 'rejected an invalid message of another replica'],
+  'push-refused': ['warn', 'rejected batches from the leader: their offsets or leader epochs do not continue the log'],
+  'message-rejected': ['error', 'rejected an invalid message from another replica'],
   'placement-rejected': ['info', 'ignored a message that belongs to an earlier or later assignment of a replica'],
   'report-replica-failure': ['warn', 'the replica has failed: another replica should lead the partition'],
 } as const;

@@ -87,7 +87,10 @@ const recordsFile = (folder: string, topic: string): string => join(folder, 'top
 
 export async function createBackup(context: CommandContext, folder: string): Promise<void> {
   if (existsSync(folder))
-    throw usageError(`${folder} exists`, 'use the name of a new folder for each backup, such as backup-2026-01-31');
+    throw usageError(
+      `${folder} already exists`,
+      'use the name of a new folder for each backup, such as backup-2026-01-31',
+    );
   await withBackup(context, folder, async (client) => {
     mkdirSync(join(folder, 'topics'), { recursive: true, mode: 0o700 });
     const admin = client.admin();
@@ -362,6 +365,6 @@ async function checkEnds(admin: Admin, topic: string, records: readonly number[]
       throw new CliError({
         exit: 'failed',
         message: `partition ${partition} of ${topic} ends at offset ${end} instead of ${records[partition]}`,
-        hint: 'another program may write to the topic; stop this program, delete all topics, and restore the backup again',
+        hint: 'another program may be writing to the topic; stop that program, delete all topics, and restore the backup again',
       });
 }

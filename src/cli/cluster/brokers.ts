@@ -124,7 +124,7 @@ async function setDraining(
   );
   const left = counted(replicaCount - unmovableReplicaCount, 'replica');
   const result = isDraining
-    ? `broker ${id} ${validateOnly ? 'would drain' : 'drains'}: ${left} move to other brokers`
+    ? `broker ${id} ${validateOnly ? 'would drain' : 'is draining'}: ${left} to move to other brokers`
     : `broker ${id} ${validateOnly ? 'would keep' : 'keeps'} ${left}`;
   await printDetails(context, {
     name: id,

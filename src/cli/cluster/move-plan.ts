@@ -52,13 +52,13 @@ export async function printPlan(context: CommandContext, commands: readonly Meta
   const bytes = moves.reduce((sum, move) => sum + move.bytes, 0);
   const durationMs = durationOf(moves);
   const summary =
-    `${counted(moves.length, 'partition')}, ${sizeText(bytes)} to copy, ${secondsText(durationMs)} if each leader ` +
+    `${counted(moves.length, 'partition')}, ${sizeText(bytes)} to copy; takes ${secondsText(durationMs)} if each leader ` +
     `sends ${sizeText(bytesPerSecond)} per second\n`;
   const risk = fragile
     .filter(({ partitions }, at) => partitions > 0 || at > 0)
     .map(
       ({ atMs, partitions }) =>
-        `if an in-sync replica failed ${secondsText(atMs)} after the start of the moves or later, ${counted(partitions, 'partition')} would reject records with acks=all\n`,
+        `from ${secondsText(atMs)} after the moves start: if an in-sync replica failed, ${counted(partitions, 'partition')} would reject records with acks=all\n`,
     );
   await printDetails(context, {
     name: 'plan',
@@ -75,7 +75,7 @@ export async function printPlan(context: CommandContext, commands: readonly Meta
 /** Returns a message about moves that wait for a stopped broker, or an empty text if there are no such moves. */
 export function waitingText(moves: readonly PlannedMove[]): string {
   const waiting = moves.filter(({ endMs }) => endMs === undefined).length;
-  return waiting === 0 ? '' : `${counted(waiting, 'partition')} cannot move before a stopped broker returns\n`;
+  return waiting === 0 ? '' : `${counted(waiting, 'partition')} cannot move until a stopped broker runs again\n`;
 }
 
 /**

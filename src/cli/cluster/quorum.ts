@@ -54,7 +54,7 @@ function statusText(status: QuorumStatus, { terminal, options }: CommandContext)
   const table =
     voters.length > 0
       ? tableOf(voterColumns(status), voters)
-      : 'The voters have not formed a quorum yet. If all voters run, repeat the command in some seconds.\n';
+      : 'The voters have not formed a quorum yet. If all voters are running, repeat the command in a few seconds.\n';
   const silent = silentNodesText(silentNodes, options);
   const onlyLeader =
     leader === undefined || quorum.role === 'leader'
@@ -159,7 +159,7 @@ export async function transferLeadership(context: CommandContext, id: string | u
     plain: { leaderId },
     text: () =>
       leaderId === undefined
-        ? 'the leader has resigned; the voters elect a new leader\n'
+        ? 'the leader has resigned; the voters will elect a new leader\n'
         : `voter ${leaderId} is the leader\n`,
   });
 }

@@ -61,8 +61,8 @@ export async function upgradeCluster(context: CommandContext, { to, finish = fal
   const newer = state.nodes.find(({ release }) => to === undefined && isNewer(release, state.wanted));
   if (newer !== undefined)
     throw usageError(
-      `node ${newer.nodeId} runs release ${newer.release}, but this command belongs to the earlier release ${state.wanted}`,
-      `to upgrade, run the command of the new release; to return to the earlier release: odradek cluster upgrade --to ${state.wanted}`,
+      `node ${newer.nodeId} runs release ${newer.release}, but this CLI is from the earlier release ${state.wanted}`,
+      `to upgrade, use the CLI of the new release; to return to the earlier release, run: odradek cluster upgrade --to ${state.wanted}`,
     );
   const step = nextUpgradeStep(state);
   if (finish) {
@@ -88,7 +88,7 @@ function stepText(step: UpgradeStep, { wanted, nodes, features }: UpgradeState):
   const again = 'Then run this command again.';
   switch (step.type) {
     case 'start':
-      return `Next: start node ${step.nodeId}, which does not answer. If it does not start, read its log. ${again}`;
+      return `Next: start node ${step.nodeId}, which is not responding. If the node does not start, read its log. ${again}`;
     case 'wait':
       return `Next: wait until this problem is solved: ${step.problem.summary}. ${again}\n  ${step.problem.remedy}`;
     case 'install': {
@@ -102,7 +102,7 @@ function stepText(step: UpgradeStep, { wanted, nodes, features }: UpgradeState):
       const levels = features.filter(({ level, levelMax }) => level < levelMax).map(levelText);
       return [
         `All nodes run release ${wanted}. You can still return to the earlier release, one node after the other.`,
-        `Next: raise the feature levels (${levels.join(', ')}). Afterwards, nodes of the earlier release do not start.`,
+        `Next: raise the feature levels (${levels.join(', ')}). After this step, a node cannot start with the earlier release.`,
         '  odradek cluster upgrade --finish',
       ].join('\n');
     }

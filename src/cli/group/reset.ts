@@ -132,7 +132,7 @@ function outOfRangeNotes(wanted: number, results: readonly OffsetResetResult[]):
   const note = (count: number, side: string, boundary: string): string =>
     count === 0
       ? ''
-      : `offset ${wanted} is ${side} the ${boundary} of ${counted(count, 'partition')}, so the reset uses the ${boundary} there\n`;
+      : `offset ${wanted} is ${side} the ${boundary} of ${counted(count, 'partition')}, so the reset uses the ${boundary} offset instead\n`;
   return (
     note(results.filter(({ after }) => after < wanted).length, 'after', 'end') +
     note(results.filter(({ after }) => after > wanted).length, 'before', 'start')
@@ -163,7 +163,7 @@ function readPositionLine(line: string, lineNumber: number): NotedPosition {
   const invalid = (problem: string): Error =>
     usageError(
       `line ${lineNumber} ${problem}`,
-      'each line must look like {"topic": "orders", "partition": 0, "offset": 42}, as in the output of export',
+      'each line must look like {"topic": "orders", "partition": 0, "offset": 42}, as in the output of odradek group export',
     );
   let value: unknown;
   try {

@@ -172,7 +172,7 @@ export class BulkWriter {
     else if (idleMs >= reportAfterMs && !this.#hasReported) {
       this.#hasReported = true;
       this.#progress.end();
-      terminal.err(`no broker acknowledges records at the moment; the command waits up to ${limit} (--timeout)\n`);
+      terminal.err(`no broker is acknowledging records; the command waits up to ${limit} (--timeout)\n`);
     } else if (idleMs >= checkIntervalMs && !this.#options.isTyped)
       this.#progress.showText(waitText('an acknowledgement', idleMs, options.progressTimeoutMs));
   }
@@ -205,7 +205,7 @@ export class BulkWriter {
         recordBytesMax === undefined
           ? message
           : `record ${this.#sent} is larger than the ${Number(recordBytesMax)} bytes that topic ${topic} allows`,
-      hint: `the largest possible limit is 8128KiB: odradek topic alter ${topic} --config max.message.bytes=8128KiB`,
+      hint: `to raise the limit to its maximum, run: odradek topic alter ${topic} --config max.message.bytes=8128KiB`,
     };
   }
 }

@@ -140,7 +140,7 @@ async function findOffsets(
   if (unavailable.length > 0)
     context.terminal.err(
       `these partitions of ${topic} are not available: ${unavailable.join(', ')}\n` +
-        `  the command first prints the other partitions, and then waits up to ${Math.round(leftMs / 1000)}s for these partitions (--timeout)\n`,
+        `  the command first prints the other partitions, and then waits up to ${Math.round(leftMs / 1000)}s for the unavailable partitions (--timeout)\n`,
     );
   return { found, unavailable, leftMs };
 }
@@ -438,6 +438,6 @@ async function reportCommittedOffsets(
   if (!committed.some((each) => each.topic === topic)) return;
   terminal.err(
     `group ${group} continues at its committed offsets; --from applies only to partitions without a committed offset\n` +
-      `  to move the group to this position: odradek group reset ${group} --topic ${topic} --to ${from} --force\n`,
+      `  to move the group to the --from position: odradek group reset ${group} --topic ${topic} --to ${from} --force\n`,
   );
 }

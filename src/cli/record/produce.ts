@@ -84,7 +84,7 @@ function parseJsonLine(line: string | Buffer, lineNumber: number, nowMs: number)
 }
 
 function linesBefore(lineNumber: number): string {
-  return lineNumber === 1 ? 'no record was written' : 'the lines before this line are written';
+  return lineNumber === 1 ? 'no record was written' : 'all earlier lines were written';
 }
 
 interface ProduceOptions extends RecordOptions {
@@ -203,9 +203,7 @@ class InterruptibleInput {
     this.#interrupted = this.#signals.waitUntilFirst().then(() => {
       this.isInterrupted = true;
       this.#reportTimer = clock.callAfterMs(interruptReportMs, () =>
-        terminal.err(
-          'the command waits for acknowledgements of the last records; press ctrl-C again to stop the command immediately\n',
-        ),
+        terminal.err('waiting until the last records are acknowledged; press ctrl-C again to stop immediately\n'),
       );
       this.#signals.close();
       this.#signals = new StopSignals();

@@ -55,7 +55,7 @@ export async function deleteUser(context: CommandContext, user: string): Promise
     throw new CliError({
       exit: 'not-found',
       message: `the user ${user} has no password, no ACLs and no limits`,
-      hint: 'list the users with a password with: odradek user list',
+      hint: 'to list the users that have a password, run: odradek user list',
     });
   const parts = [...(hasPassword ? ['password'] : []), counted(acls, 'ACL'), ...(hasLimits ? ['limits'] : [])];
   await printDetails(context, {
@@ -63,7 +63,7 @@ export async function deleteUser(context: CommandContext, user: string): Promise
     plain: { user, ...deleted },
     text: () =>
       `deleted from ${user}: ${parts.join(', ')}\n` +
-      `if ${user} also has a certificate or tokens, write client/${user} into the file security/revoked of each node\n`,
+      `if ${user} also has a certificate or tokens, revoke them: add client/${user} to the file security/revoked on each node\n`,
   });
 }
 

@@ -71,7 +71,9 @@ export async function inviteNode(terminal: Terminal, { id, host, folder, listen 
     });
     server.maxConnections = 16;
     server.on('tlsClientError', (error, socket) => {
-      terminal.err(`rejected a connection from ${socket.remoteAddress} without the invitation: ${error.message}\n`);
+      terminal.err(
+        `rejected a connection from ${socket.remoteAddress}, which did not present the invitation: ${error.message}\n`,
+      );
       socket.destroy();
     });
     server.once('error', (error: Error) =>

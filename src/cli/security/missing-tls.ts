@@ -24,8 +24,8 @@ export async function explainMissingTls(error: unknown, options: CommonOptions):
       reason: 'AUTHENTICATION_FAILED',
       message: `the node at ${endpoint} accepts only clients with TLS, and the command has no certificate and no password`,
       hint: isNamed
-        ? 'add --context NAME, --cert FILE, or --user NAME and --ca FILE'
-        : `each operating system user has separate contexts; create a context with:\nodradek context add NAME ${endpoint} --cert FILE`,
+        ? 'add --context NAME, or --cert FILE, or both --user NAME and --ca FILE'
+        : `contexts are not shared between OS users; create a context with:\nodradek context add NAME ${endpoint} --cert FILE`,
     },
     error,
   );

@@ -70,9 +70,9 @@ export function initSecurity(terminal: Terminal, hosts: readonly string[], { fol
   terminal.out(
     [
       `Created the CA and the certificates of node 1 in ${folder}. Only this machine has the key of the CA: ${join(folder, caKeyFile)}`,
-      ...(others.length === 0 ? [] : ['For each other node, run one of these commands:', ...others]),
+      ...(others.length === 0 ? [] : ['Invite the other nodes, with one command per node:', ...others]),
       ...startLines(folder),
-      'When all nodes run, save their addresses and the certificate of the administrator in a context:',
+      'When all nodes are running, save their addresses and the admin certificate in a context:',
       `  odradek context add prod ${endpoints.join(',')} --cert ${join(folder, 'admin.pem')}`,
       '',
     ].join('\n'),
@@ -103,7 +103,7 @@ export function addNode(
   const key = newPrivateKey();
   const certificate = issueNodeCertificate(authority, node, createPublicKey(key));
   writeNodeFiles(target, { node, certificate, ca: readTrustedCas(folder) }, privateKeyPem(key));
-  terminal.out(`Created the certificate of node ${node.id} in ${target}. Give this folder only to the node.\n`);
+  terminal.out(`Created the certificate of node ${node.id} in ${target}. Give this folder only to that node.\n`);
 }
 
 /**
@@ -124,7 +124,7 @@ export function replaceAuthority(terminal: Terminal, { folder }: FolderOption): 
   writeUser(folder, authority, { type: 'admin', name: 'admin' });
   terminal.out(
     [
-      `Created another CA, and new certificates of node 1 and of the administrator in ${folder}.`,
+      `Created a new CA, and new certificates for node 1 and the administrator, in ${folder}.`,
       'Create new certificates for all other nodes and users. Then run this command on every machine:',
       '  odradek security remove-old-ca',
       '',
@@ -146,7 +146,7 @@ export function removeOldAuthorities(terminal: Terminal, { folder }: FolderOptio
   // cross-signed certificate (`bridge`).
   if (existsSync(join(folder, caKeyFile)))
     writeSecret(folder, caKeyFile, privateKeyPem(readAuthority(folder).privateKey));
-  terminal.out('This node will accept only certificates of the newest CA within a few seconds.\n');
+  terminal.out('In a few seconds, this node will accept only certificates from the newest CA.\n');
 }
 
 /** Returns the certificates of the newest CA and of earlier CAs. */
@@ -158,7 +158,8 @@ type User = Exclude<Identity, { type: 'node' | 'anonymous' }>;
 
 export function addUser(terminal: Terminal, user: User, { folder }: FolderOption): void {
   const { name } = user;
-  if (!isUserName(name)) throw usageError(`the name ${name} is not 1 to 64 letters, digits or characters of . _ @ -`);
+  if (!isUserName(name))
+    throw usageError(`the name ${name} is not valid: use 1 to 64 letters, digits or the characters ". _ @ -"`);
   if (existsSync(join(folder, `${name}.pem`)))
     throw new CliError({
       exit: 'conflict',
@@ -238,13 +239,13 @@ export function readAuthority(folder: string): CertificateAuthority {
  */
 export function planNode(folder: string, writtenId: string, host: string | undefined): PlannedNode {
   const id = parseNodeId(Number(writtenId));
-  if (!id.ok) throw usageError(`the node id ${writtenId} is not a whole number from 1 on`);
+  if (!id.ok) throw usageError(`the node id ${writtenId} is not a whole number of at least 1`);
   const voters = readVoters(folder);
   const ownVoter = voters.find((voter) => voter.startsWith(`${id.value}@`));
   const chosen = host ?? (ownVoter && hostOfVoter(ownVoter));
   if (chosen === undefined)
     throw usageError(
-      `node ${id.value} is not one of the first voters, so its host is unknown`,
+      `node ${id.value} is not in quorum.voters, so its host is unknown`,
       `name the host: odradek security invite ${id.value} HOST`,
     );
   endpointOf(chosen, peerPort);

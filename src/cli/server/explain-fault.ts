@@ -27,7 +27,7 @@ export function explainFault(
     return {
       exit: 'conflict',
       message: `another process uses ${endpoint ?? endpoints.join(' or ')}`,
-      hint: `if the other process is a node, this command describes its cluster: odradek quorum status\nto use other ports: ${command} ${otherPorts}`,
+      hint: `to see whether the other process is an Odradek node, run: odradek quorum status\nto use other ports: ${command} ${otherPorts}`,
     };
   const listenProblem = endpoint === undefined ? undefined : explainListenProblem(endpoint, codes);
   if (listenProblem !== undefined)
@@ -46,7 +46,7 @@ export function explainFault(
     return {
       exit: 'failed',
       message: `cannot write to the data folder ${dataPath} (${accessCode})`,
-      hint: `allow the user of this process to write to this folder, or use another folder: ${command} --data FOLDER`,
+      hint: `give the OS user of this process write access to the folder, or use another folder: ${command} --data FOLDER`,
     };
   if (codes.includes('ENOSPC') || codes.includes('EDQUOT'))
     return {

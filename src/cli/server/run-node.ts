@@ -70,8 +70,7 @@ interface HttpPort extends Pick<HttpListenOptions, 'endpoint' | 'security' | 'ev
 }
 
 const plain = 'text/plain; charset=utf-8';
-const noChanges =
-  'the HTTP port of this node allows no changes; use the command line, or set http.allow_changes to true';
+const noChanges = 'the HTTP port of this node is read-only; use the command line, or set http.allow_changes to true';
 
 /**
  * Serves the public API as JSON, the web console, and the pages /metrics, /healthz and /readyz. While the node is not
@@ -148,7 +147,7 @@ export async function openRealNode(options: RealNodeOptions): Promise<void> {
   let onFatal: (fault: unknown) => void = () => {};
   const ended = new Promise<never>((_, reject) => {
     onFatal = (fault) => {
-      eventLog.emit('error', 'the node stops because one of its components has failed', { fault });
+      eventLog.emit('error', 'the node is stopping, because one of its components has failed', { fault });
       reject(fault instanceof Error ? fault : new Error(String(fault)));
     };
   });
@@ -256,7 +255,7 @@ function openCertificates({ securityPath, nodeId, roles }: NodeConfig): NodeCert
       node: nodeId,
       roles: roles.join(','),
       remedy:
-        'set node.id and node.roles as in the certificate, or create a certificate with `odradek security invite`',
+        'set node.id and node.roles to match the certificate, or create a certificate with `odradek security invite`',
     });
   return certificates;
 }

@@ -74,7 +74,9 @@ function welcomeText({ config, dataPath, apiEndpoint, command, terminal }: Welco
     `The roles of the node are ${config.roles.join(' and ')}. To change the roles, start the node with --set node.roles=ROLES.`,
     ...(isBroker
       ? []
-      : ['The node stores no topics without the role broker. To add this role, use node.roles=quorum,broker.']),
+      : [
+          'The node does not have the broker role, so it stores no topics. To add this role, use node.roles=quorum,broker.',
+        ]),
     '',
     'In another terminal, in the same folder:',
     ...(isBroker ? [`  echo hello | ${command} produce greetings`, `  ${command} consume greetings --follow`] : []),

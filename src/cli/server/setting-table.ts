@@ -34,7 +34,7 @@ export const settingTable = {
   'node.roles': listOf({
     about: [
       'Roles of this node: quorum (a voter of the metadata quorum), broker (stores partitions), or both.',
-      'Empty: the node keeps the roles that it had with this data folder. With a new data folder, the node has both roles.',
+      'Empty: the node keeps its previous roles, or has both roles if the data folder is new.',
     ].join('\n'),
     default: [],
     item: roleFrom,
@@ -47,7 +47,7 @@ export const settingTable = {
     about: [
       'Maximum bytes per second that the broker sends to replicas that are not in sync.',
       'If this transfer delays producers, the broker reduces the rate.',
-      'Exception: the broker always sends faster than producers write to the partitions of these replicas,',
+      'Exception: so that these replicas can catch up, the broker always sends faster than producers write,',
       'even if the rate then exceeds this maximum.',
     ].join('\n'),
     default: '32MiB',
@@ -56,14 +56,14 @@ export const settingTable = {
   }),
   'broker.scrub_rate': byteSize({
     about:
-      'Bytes per second that the broker reads from its disk to find damaged records. 0B: the broker does not search.',
+      'Bytes per second that the broker reads from its disk to find damaged records (scrubbing). 0B: no scrubbing.',
     default: '4MiB',
     min: 0,
     max: 1024 ** 4,
   }),
   'broker.scrub_interval': duration({
     about:
-      'Minimum time between the starts of two searches for damaged records. A search reads all logs of the broker.',
+      'Minimum time from the start of one scrub to the start of the next. A scrub checks all logs of the broker for damage.',
     default: '1h',
     min: 100,
     max: 30 * 86_400_000,
@@ -128,8 +128,8 @@ export const settingTable = {
   }),
   'http.listen': endpointOr(['auto', 'none'], {
     about: [
-      'Address of the HTTP port with the API as JSON, and the pages /metrics (for Prometheus), /healthz and /readyz.',
-      'auto: the host and the port of api.listen, with 200 added to the port. none: the node has no HTTP port.',
+      'HTTP address that serves the JSON API and the pages /metrics (for Prometheus), /healthz and /readyz.',
+      'auto: the address of api.listen, with 200 added to the port. none: the node has no HTTP port.',
       'The pages contain topic names, so do not make the pages public.',
     ].join('\n'),
     default: 'auto',
@@ -152,7 +152,7 @@ export const settingTable = {
       'Each voter is written as ID@HOST:PORT with its peer address, such as 1@127.0.0.1:7181.',
       'All voters need the same list. Empty: this node is the only voter.',
       'After the first start, the quorum stores the list of its voters itself.',
-      'For a node with only the role broker, the list must contain at least one voter.',
+      'On a broker-only node, the list must contain at least one voter.',
     ].join('\n'),
     default: [],
     item: voterAddress,
@@ -165,14 +165,14 @@ export const settingTable = {
   }),
   'quorum.election_timeout_min': duration({
     about:
-      'Minimum time without a heartbeat until a voter starts an election. The value must be at least 2 * quorum.heartbeat.',
+      'Minimum time that a voter waits for a heartbeat before it starts an election. The value must be at least 2 * quorum.heartbeat.',
     default: '300ms',
     min: 20,
     max: 60_000,
   }),
   'quorum.election_timeout_max': duration({
     about: [
-      'Maximum time without a heartbeat until a voter starts an election.',
+      'Maximum time that a voter waits for a heartbeat before it starts an election.',
       'Each voter waits for a random time between the minimum and the maximum.',
       'Two voters therefore rarely start an election at the same time.',
     ].join('\n'),
@@ -183,13 +183,13 @@ export const settingTable = {
   'topics.create_on_first_use': formerYesOrNo({
     about: [
       'Deprecated: use the cluster config auto.create.topics.enable.',
-      'The setting applies only while this config is not set.',
+      'This setting applies only while auto.create.topics.enable is not set.',
     ].join('\n'),
   }),
   'limits.message_size': byteSize({
     about: [
       'Maximum size of a gRPC message that this node accepts. All nodes need the same value.',
-      'If the value is less than 2MiB, producers of the client library need a recordBytesMax below its default of 1MiB.',
+      'If the value is less than 2MiB, set the producer option recordBytesMax (client library) below its default of 1MiB.',
     ].join('\n'),
     default: '8MiB',
     min: 64 * 1024,
@@ -197,10 +197,10 @@ export const settingTable = {
   }),
   'limits.calls_open': wholeNumber({
     about: [
-      'Maximum number of calls and streams in progress, of all clients. The node rejects further calls with LIMIT_REACHED.',
-      'One connection can use at most a sixteenth of this number, or 8 calls if a sixteenth is less than 8.',
-      'One remote address can use at most half of this number; this maximum does not apply to loopback addresses.',
-      'Both maximums are lower while other clients have many calls in progress.',
+      'Maximum total number of calls and streams in progress. The node rejects further calls with LIMIT_REACHED.',
+      'One connection can use at most 1/16 of this number or 8 calls, whichever is larger.',
+      'One remote address can use at most half of this number, unless it is a loopback address.',
+      'The limits per connection and per address are lower while other clients have many calls in progress.',
       'An idle stream uses about 18 kB of memory.',
     ].join('\n'),
     default: 16_384,
@@ -211,7 +211,7 @@ export const settingTable = {
     about: [
       'Maximum number of connections to one listener, such as api.listen.',
       'One remote address can use at most half of this number, and less while other addresses have many connections.',
-      'When all connections are in use, a new connection replaces the connection that was idle for the longest time.',
+      'At the limit, a new connection replaces the connection that was idle for the longest time.',
     ].join('\n'),
     default: 4096,
     min: 16,
@@ -248,15 +248,15 @@ export const settingTable = {
   }),
   'stop.grace': duration({
     about:
-      'Time for calls in progress to end after the first SIGTERM or SIGINT. A second signal ends the node immediately.',
+      'Time that running calls get to finish after the first SIGTERM or SIGINT. A second signal stops the node immediately.',
     default: '5s',
     min: 0,
     max: 3_600_000,
   }),
   'security.path': optionalText({
     about: [
-      'Folder with the certificates of this node, which `odradek security init` and `odradek security join` create.',
-      'With certificates, all ports use TLS, and other nodes and clients need a certificate of the same CA.',
+      'Folder with the certificates of this node, created by `odradek security init` or `odradek security join`.',
+      'With certificates, all ports use TLS. Other nodes and clients then need a certificate from the same CA.',
       'Without certificates, the node listens only on loopback addresses.',
     ].join('\n'),
   }),
@@ -276,13 +276,13 @@ export const settingTable = {
     ].join('\n'),
   }),
   'security.token_user': text({
-    about: 'Claim of the tokens that contains the user name. Choose a claim whose value the users cannot change.',
+    about: 'Token claim that contains the user name. Choose a claim whose value the users cannot change.',
     default: 'sub',
   }),
   'security.accept_plaintext': yesOrNo({
     about: [
-      'true: the node also accepts clients and nodes without TLS. Use true only while you change a running cluster to TLS.',
-      'Clients and nodes without TLS have full access. cluster/README.md describes the steps of the change.',
+      'true: the node also accepts clients and nodes without TLS. Use true only while you migrate a running cluster to TLS.',
+      'Clients and nodes without TLS have full access. cluster/README.md describes the migration.',
     ].join('\n'),
     default: false,
   }),

@@ -289,7 +289,7 @@ export function dumpIndex(kind: 'index' | 'timeindex'): (file: FileBytes) => Gen
       yield damage(
         0,
         file.sizeBytes,
-        'the file is not an index, or the index is damaged; the broker creates the index again at its next start',
+        'the file is not an index, or the index is damaged; the broker rebuilds the index at its next start',
       );
       return;
     }

@@ -60,13 +60,13 @@ function findKind(path: string): FileKind {
   // The name of a LevelDB file has 6 digits, and the name of a segment has 20 digits.
   if (/^\d{6}\.(?:log|ldb)$/.test(name))
     throw usageError(
-      `${path} is a LevelDB file with the metadata log of a voter, which has no record batches`,
+      `${path} contains no record batches: it is a LevelDB file of the metadata log`,
       'print the metadata with: odradek quorum shell',
     );
   const kind = fileKinds.find(({ ending }) => name.endsWith(ending));
   if (kind !== undefined) return kind;
   const endings = fileKinds.map(({ ending }) => ending).join(', ');
-  throw usageError(`${path} is not a file of a partition log; the names of these files end with ${endings}`);
+  throw usageError(`${path} is not a file of a partition log; the file name must end with ${endings}`);
 }
 
 interface EntryPrinter {

@@ -17,7 +17,7 @@ const nextSteps: Readonly<Record<ErrorAction, string>> = {
   'rejoin-group': 'send a heartbeat to the group; if the coordinator rejects the heartbeat, join the group again',
   'fix-request': 'correct the request; without a change, the request will fail again',
   'resolve-outcome':
-    'the request may have succeeded; check whether the change exists, or repeat the request if a second execution is safe',
+    'the request may have succeeded; check whether the change was applied, or retry if the request is safe to repeat',
   report: 'report the error to the operator of the cluster',
 };
 
@@ -69,7 +69,7 @@ function printError(terminal: Terminal, options: OutputOptions, written: string)
         name,
         rows.map((each) => each.name),
       )}`,
-      hint: 'list all errors with: odradek errors\nthe output of `odradek cluster health` already explains problems such as NO_LEADER',
+      hint: 'list all errors with: odradek errors\nhealth problems, such as NO_LEADER, are explained in the output of `odradek cluster health`',
     });
   const text = (): string =>
     factLines([

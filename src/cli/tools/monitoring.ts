@@ -28,7 +28,7 @@ export const alerts: readonly Alert[] = [
     expression: 'odradek_raft_leader == 0',
     after: '1m',
     severity: 'critical',
-    summary: 'Node {{ $labels.instance }} knows no leader of the quorum, so clients cannot change the metadata.',
+    summary: 'Node {{ $labels.instance }} does not know of a quorum leader, so clients cannot change the metadata.',
   },
   {
     name: 'OdradekPartitionsOffline',
@@ -57,7 +57,7 @@ export const alerts: readonly Alert[] = [
     after: '0m',
     severity: 'warning',
     summary:
-      'A transaction has been open for {{ $value }} seconds, and consumers wait for its end. Find it with `odradek transaction list`.',
+      'A transaction has been open for {{ $value }} seconds, and consumers are waiting for it to end. Find the transaction with `odradek transaction list`.',
   },
   {
     name: 'OdradekDiskFull',

@@ -187,8 +187,7 @@ class Shell {
   }
 
   async run([command = '', argument, ...surplus]: readonly string[]): Promise<void> {
-    if (surplus.length > 0)
-      throw usageError(`${command} takes only one path, but the line contains ${surplus.length + 1}`);
+    if (surplus.length > 0) throw usageError(`${command} takes only one path, but got ${surplus.length + 1}`);
     const path = this.#resolve(argument ?? '');
     switch (command) {
       case 'ls': {

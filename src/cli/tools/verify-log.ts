@@ -79,7 +79,7 @@ class VerifyHistory {
     const t = Math.floor(this.#clock.monotonicMs() - this.#startedAtMs);
     const line = { t, ...event } as HistoryLine;
     const added = this.#checker.add(line);
-    assert(added.ok, 'the history of a verification must be valid', {
+    assert(added.ok, 'each line that the verifier adds to the history must be valid', {
       line,
       flaw: added.ok ? undefined : added.problem,
     });

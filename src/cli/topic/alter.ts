@@ -32,7 +32,10 @@ export async function alterTopic(context: CommandContext, name: string, options:
   const partitions = readOptionalCount('--partitions', options.partitions);
   const replicationFactor = readOptionalCount('--replicas', options.replicas ?? options.replicationFactor);
   if (configs.length === 0 && partitions === undefined && replicationFactor === undefined)
-    throw usageError('the command contains no change', `for example: odradek topic alter ${name} --partitions 6`);
+    throw usageError(
+      'the command does not say what to change',
+      `for example: odradek topic alter ${name} --partitions 6`,
+    );
   const update = {
     partitions,
     replicationFactor,

@@ -81,7 +81,7 @@ export async function electPartitionLeaders(
   const reply =
     unclean && topic !== undefined
       ? await confirmChange(context.terminal, {
-          action: `elect leaders of ${topic} that may not have all records`,
+          action: `elect leaders for ${topic} that may be missing records`,
           name: topic,
           options,
           change: elect,

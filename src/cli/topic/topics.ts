@@ -246,7 +246,7 @@ export async function createTopic(context: CommandContext, name: string, options
 export function warnLargeInSyncMin({ terminal }: CommandContext, inSyncMin: unknown, replicaCount: number): void {
   if (Number(inSyncMin) > replicaCount)
     terminal.err(
-      `${inSyncMinConfig} is ${Number(inSyncMin)}, but the topic has only ${counted(replicaCount, 'replica')}, so the value ${replicaCount} is in effect\n`,
+      `${inSyncMinConfig} is ${Number(inSyncMin)}, but the topic has only ${counted(replicaCount, 'replica')}, so the effective value is ${replicaCount}\n`,
     );
 }
 

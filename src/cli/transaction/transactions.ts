@@ -21,7 +21,7 @@ export async function listTransactions(context: CommandContext): Promise<void> {
     columns,
     nameOf: ({ transactionalId }) => transactionalId,
     plain: ({ partitions: _partitions, groups: _groups, ...listed }) => listed,
-    whenEmpty: 'there are no transactional ids; a Kafka producer with the config transactional.id creates one',
+    whenEmpty: 'there are no transactional ids; to create one, start a Kafka producer with the config transactional.id',
   });
 }
 

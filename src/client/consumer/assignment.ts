@@ -112,12 +112,12 @@ export class ManualAssignment implements Assignment {
 
   commit(): Promise<void> {
     const message =
-      'a consumer without a group cannot commit; store the result of positions(), and pass it to the next consumer as the option positions';
+      'a consumer without a group cannot commit; store the result of positions(), and pass it to the next consumer in the option "positions"';
     return Promise.reject(new OdradekError({ code: 'invalid-request', message }));
   }
 
   commitRequest(): never {
-    const message = 'a transaction can commit only offsets of a consumer in a group; set the option group';
+    const message = 'a transaction can commit offsets only for a consumer in a group; set the consumer option "group"';
     throw new OdradekError({ code: 'invalid-request', message });
   }
 

@@ -419,7 +419,10 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
       const { remainingMs } = time;
       if (this.#fetcher.isOver || remainingMs <= 0) return undefined;
       if (signal?.aborted === true)
-        throw new OdradekError({ code: 'aborted', message: 'the signal of the caller aborted the wait for a record' });
+        throw new OdradekError({
+          code: 'aborted',
+          message: 'stopped waiting for a record, because the AbortSignal was aborted',
+        });
       await this.#fetcher.waitReadable({ timeoutMs: remainingMs, signal });
     }
   }
@@ -496,7 +499,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
 function refuseLost({ topic, partition, offset }: ConsumedRecord): never {
   throw new OdradekError({
     code: 'stale-member-epoch',
-    message: `partition ${partition} of ${topic} went to another consumer after the record at offset ${offset} was read; do not process this record`,
+    message: `partition ${partition} of ${topic} was reassigned after the record at offset ${offset} was read; do not process this record`,
     facts: { topic, partition, offset },
   });
 }

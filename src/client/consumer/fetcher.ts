@@ -478,7 +478,7 @@ export class PartitionFetcher {
       return true;
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
-      const why = `its ${field} does not have the type that the topic defines: ${reason}`;
+      const why = `the record ${field} does not have the type that the topic defines: ${reason}`;
       const { offset: at } = record;
       this.#fetcher.onUndecodable(undecodable(this.place, { why, from: at, to: at, record, cause }));
       return false;
@@ -652,10 +652,10 @@ function errorOfFailure(failure: FetchFailure, { topic, partition }: PartitionNa
       const what =
         reason === 'deleted'
           ? 'were deleted before the consumer read them'
-          : 'were lost: the log ends before these offsets, or contains other records at these offsets';
+          : 'were lost: the log now ends earlier, or has different records at these offsets';
       return new OdradekError({
         code: 'records-missing',
-        message: `offsets ${from} to ${to - 1} of ${where} ${what}; read again to continue after these offsets, or set onMissing`,
+        message: `offsets ${from} to ${to - 1} of ${where} ${what}; read again to skip these offsets, or set onMissing`,
         facts: { ...facts, reason, from, to: to - 1 },
       });
     }

@@ -343,7 +343,7 @@ export class GroupAssignment implements Assignment {
       // The group may not exist if the program closed the consumer before its first heartbeat.
       if (problem instanceof OdradekError && problem.code === 'group-not-found') return;
       this.#warn(
-        'the consumer could not leave its group, so other consumers get its partitions after the end of its session',
+        'the consumer could not leave its group, so its partitions are reassigned only after the session timeout',
         problem,
       );
     } finally {
@@ -478,7 +478,7 @@ export class GroupAssignment implements Assignment {
     if (read.length > 0) await this.#group.callbacks.onRevoked?.(read.map(nameOf));
     await this.#commit(this.#uncommitted(leaving()), { timeoutMs: this.#group.sessionMs }).catch((problem: unknown) =>
       this.#warn(
-        'the consumer could not commit the finished records of revoked partitions, and releases the partitions',
+        'the consumer could not commit the offsets of revoked partitions, but releases the partitions anyway',
         problem,
       ),
     );

@@ -93,7 +93,7 @@ export class MaterializedTopic<Key = unknown, Value = unknown, LookupKey = Key>
   /** Waits until the map contains a written record. The argument is the result of `producer.send` for this record. */
   async until({ partition, offset }: WrittenPlace, options: CallOptions = {}): Promise<void> {
     if (offset === undefined) {
-      const message = 'the offset of the record is unknown; write the record with acks all or leader';
+      const message = 'the offset of the record is unknown; write the record with acks set to all or leader';
       throw new OdradekError({ code: 'invalid-request', message });
     }
     const time = new Deadline(this.#context.clock, options, `read offset ${offset} of topic ${this.#topic.name}`);

@@ -166,18 +166,20 @@ export function consumerSettings(options: ConsumerOptions): ConsumerSettings {
   const names = topics.map((topic: unknown) => {
     if (typeof topic === 'string') return topic;
     if (isTypedTopic(topic)) return topic.name;
-    throw invalid(`topics contains ${describeValue(topic)}; use names of topics, or topics with types`);
+    throw invalid(`topics contains ${describeValue(topic)}; use topic names or typed topics`);
   });
   const other = [...partitions, ...positions].find(({ topic }) => !names.includes(topic));
   if (other !== undefined)
-    throw invalid(`partition ${other.partition} of ${other.topic} belongs to none of the topics: ${names.join(', ')}`);
+    throw invalid(
+      `partition ${other.partition} of ${other.topic} belongs to a topic that is not in the option topics: ${names.join(', ')}`,
+    );
   for (const position of positions) checkOffset(position.offset);
   if (!isLogBoundary(from) && !(from instanceof Date && from.getTime() >= 0))
     throw invalid(`from is ${String(from)}; use earliest, latest, or a Date after 1970`);
   const manual = (['partitions', 'positions', 'until'] as const).find((name) => settings[name] !== undefined);
   if (options.group !== undefined && manual !== undefined)
     throw invalid(`${manual} cannot be used with a consumer group; the group ${options.group} assigns the partitions`);
-  if (until !== undefined && until !== 'end') throw invalid('until accepts only the value end');
+  if (until !== undefined && until !== 'end') throw invalid('the option until accepts only the value "end"');
   checkMinimum('bufferBytes', settings.bufferBytes, 64 * 1024);
   checkMinimum('outageMsMax', settings.outageMsMax, 1);
   return settings;

@@ -89,7 +89,7 @@ export class FetchStream {
     const reply = fetchStreamResponseCodec.decode(ownedMessage);
     if (!reply.ok) {
       const stream = this.#stream;
-      this.#onLost(statusOf('internal', `the client cannot decode the message of the broker: ${reply.problem.why}`));
+      this.#onLost(statusOf('internal', `the client cannot decode a message from the broker: ${reply.problem.why}`));
       stream?.reset();
       return;
     }

@@ -208,7 +208,7 @@ export class ProducerContext {
     this.memory = new ProducerMemory(settings.bufferedBytesMax);
     this.notifier = new ResultNotifier(client.clock);
     this.outages = new OutageLog(client, {
-      warning: 'a partition cannot be written; the producer keeps trying',
+      warning: 'the producer cannot write to a partition and keeps trying',
       recovery: 'the producer can write to a partition again after an outage',
     });
     this.#endTurnSoon = oncePerTurn(client.clock, () => this.endTurn());

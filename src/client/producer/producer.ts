@@ -356,7 +356,7 @@ export class Producer implements ClientMember, AsyncDisposable {
     const { bufferedBytesMax } = this.#context.settings;
     return new OdradekError({
       code: 'buffer-full',
-      message: `the buffer of the producer is full: ${bufferedBytesMax} bytes (bufferedBytesMax) are not acknowledged; await some sends, or use sendMany or writable, which wait`,
+      message: `the buffer of the producer is full: ${bufferedBytesMax} bytes (bufferedBytesMax) are not acknowledged; await earlier send() calls, or use sendMany() or writable(), which wait for free space`,
       facts: { bufferedBytesMax },
     });
   }

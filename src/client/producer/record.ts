@@ -52,7 +52,8 @@ function checkHeaders(topic: string, headers: NonNullable<RecordToSend['headers'
 }
 
 function wrongType(topic: string, why: string): OdradekError {
-  const types = 'keys, values and headers must be strings, bytes or null; a topic with json() converts objects';
+  const types =
+    'keys, values and headers must be strings, bytes or null; to send objects, define the topic with json()';
   return invalidRecord(topic, `${why}; ${types}`);
 }
 

@@ -309,7 +309,7 @@ class PartitionSender {
   }
 
   #settle(batch: ProducerBatch, outcome: BatchOutcome): void {
-    assert(batch !== this.#openBatch, 'C1: an open batch must not be acknowledged and must not fail');
+    assert(batch !== this.#openBatch, 'C1: a batch must be closed before it is acknowledged or fails');
     this.#context.memory.release(batch.memoryBytes);
     if (outcome.type === 'written') {
       this.#hasWritten = true;

@@ -99,9 +99,7 @@ export class ProduceStream {
     const request = reply.ok ? this.#sent.get(reply.value.number) : undefined;
     const result = reply.ok ? reply.value.results[0] : undefined;
     if (!reply.ok || request === undefined || result === undefined)
-      return this.#closeStream(
-        statusOf('internal', `cannot decode the answer of ${this.#endpoint} to ${produceMethod}`),
-      );
+      return this.#closeStream(statusOf('internal', `cannot decode the ${produceMethod} reply from ${this.#endpoint}`));
     this.#sent.delete(reply.value.number);
     if (this.#sent.size === 0) this.#stopAckTimer();
     return request.onEnd(outcomeOf(result.problem, result.baseOffset));

@@ -72,7 +72,7 @@ export function BrokerTable({ brokers, moreColumns = [] }: BrokerTableProps): JS
       columns={[...brokerColumns, ...(hasRacks ? [rackColumn] : []), ...moreColumns]}
       rows={brokers}
       keyOf={({ brokerId = 0 }) => brokerId}
-      whenEmpty="The cluster has no brokers. Start a node with the role broker."
+      whenEmpty="The cluster has no brokers. Start a node with the broker role."
     />
   );
 }
@@ -258,10 +258,16 @@ function LogLevelButton(): JSX.Element {
           onSubmit={async ({ node = '', level }) => {
             const request = { ...(node === '' ? {} : { nodeId: Number(node) }), level };
             const { nodeId = 0 } = await call<{ nodeId?: number }>('ClusterService/SetLogLevel', request);
-            return `The log level of node ${nodeId} was set. The level is valid until the node restarts.`;
+            return `The log level of node ${nodeId} was set. The level applies until the node restarts.`;
           }}
         >
-          <InputField label="Node id" name="node" type="number" min={0} help="Empty: the node that serves this page" />
+          <InputField
+            label="Node id"
+            name="node"
+            type="number"
+            min={0}
+            help="Leave empty for the node that serves this page"
+          />
           <SelectField
             label="Log level"
             name="level"

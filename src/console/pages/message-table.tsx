@@ -43,7 +43,7 @@ export function MessageActions(props: MessageActionsProps): JSX.Element {
     const bytes = messages.reduce((sum, message) => sum + sizeOf(message), 0);
     if (bytes > downloadBytesMax)
       return notify(
-        `The records have ${formatBytes(bytes)}. Run this command: ${shellCommands(commandOf(topic.name, view))}`,
+        `The records are too large to download here (${formatBytes(bytes)}). Run this command instead: ${shellCommands(commandOf(topic.name, view))}`,
         'error',
       );
     const complete: Message[] = [];

@@ -151,8 +151,8 @@ function selectionText({ from }: MessageView, loaded: LoadedMessages | undefined
 }
 
 function emptyText({ from, partition }: MessageView): string {
-  if (from === 'offset') return 'The partition has no records from this offset on. Select a smaller offset.';
-  if (from === 'time') return 'There are no records from this time on. Select an earlier time.';
+  if (from === 'offset') return 'The partition has no records at or after this offset. Select a smaller offset.';
+  if (from === 'time') return 'There are no records at or after this time. Select an earlier time.';
   return partition === undefined
     ? 'The topic has no records. Produce a record, or start a producer.'
     : 'The partition has no records. Select another partition, or produce a record.';

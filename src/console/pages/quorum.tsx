@@ -98,7 +98,7 @@ export function QuorumPage(): JSX.Element {
               </p>
             )}
             <p class="quiet">
-              To add a voter, start a node with the role quorum, and run on any machine:{' '}
+              To add a voter, start a node with the quorum role, and run on any machine:{' '}
               <code>{shellCommands('odradek quorum add')}</code>
             </p>
           </>

@@ -16,7 +16,7 @@ const targets = {
   latest: 'The end: skip all records',
   time: 'A time',
   offset: 'An offset',
-  shift: 'A number of records forward or back',
+  shift: 'Shift by a number of records',
   like: 'The offsets of another group',
 } as const;
 
@@ -98,7 +98,13 @@ function TargetForm({ group, action, onClose, onSubmit }: TargetFormProps): JSX.
       {target === 'time' && <InputField label="Time (local)" name="to" type="datetime-local" step={1} required />}
       {target === 'offset' && <InputField label="Offset" name="to" type="number" min={0} required />}
       {target === 'shift' && (
-        <InputField label="Number of records" name="to" type="number" required help="A negative number moves back" />
+        <InputField
+          label="Number of records"
+          name="to"
+          type="number"
+          required
+          help="A negative number moves the offsets back"
+        />
       )}
       {target === 'like' && <InputField label="Group" name="to" required />}
       <ErrorMessage error={action.error} />

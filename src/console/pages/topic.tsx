@@ -180,7 +180,7 @@ function MoveButton({
             const partitions = [{ partition, brokerIds: brokerIds.map(Number) }];
             await call('ClusterService/AlterPartitionReassignments', { name, partitions });
             reload();
-            return `The replicas of partition ${partition} move to the brokers ${brokerIds.join(', ')}.`;
+            return `The replicas of partition ${partition} are moving to the brokers ${brokerIds.join(', ')}.`;
           }}
         >
           <InputField
@@ -247,7 +247,7 @@ function ChangeButton({ topic, reload }: TopicActionProps): JSX.Element {
             min={partitions.length}
             defaultValue={`${partitions.length}`}
             required
-            help="The number cannot decrease. After an increase, new records of a key can go to another partition."
+            help="The number cannot decrease. After an increase, new records with the same key can go to a different partition."
           />
           <InputField
             label="Replicas of each partition"
@@ -256,7 +256,7 @@ function ChangeButton({ topic, reload }: TopicActionProps): JSX.Element {
             min={1}
             defaultValue={`${replicas}`}
             required
-            help="The brokers copy the records to new replicas. The page Operations shows the progress."
+            help="The brokers copy the records to new replicas. The Operations page shows the progress."
           />
         </FormDialog>
       )}
@@ -274,7 +274,7 @@ function DeleteButton({ name }: { readonly name: string }): JSX.Element {
           isDangerous
           onClose={close}
           onSubmit={async ({ typed }) => {
-            if (typed !== name) throw new Error(`The typed name is not ${name}.`);
+            if (typed !== name) throw new Error(`The name that you typed is not ${name}.`);
             await call('TopicService/DeleteTopic', { name });
             location.hash = addressOf(['topics']);
             return `Topic ${name} was deleted.`;

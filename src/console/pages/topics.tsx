@@ -208,7 +208,7 @@ function CreateTopicDialog({ onClose, reload }: { readonly onClose: () => void; 
         name="replicas"
         type="number"
         min={1}
-        help="Empty: 3, or the number of brokers if the cluster has fewer brokers"
+        help="Default: 3, or the number of brokers if there are fewer than 3"
       />
       <Field label="Configs" help="One config per line, for example retention.ms=3600000">
         {(id, helpId) => <textarea id={id} aria-describedby={helpId} name="configs" rows={3} spellcheck={false} />}

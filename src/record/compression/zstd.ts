@@ -114,7 +114,9 @@ class ZstdWasm implements CodecRoutines {
     const targetBytes = compressBound(borrowedBytes.length);
     return this.#withMemory(borrowedBytes, targetBytes, (target, source) => {
       const bytes = compress(target, targetBytes, source, borrowedBytes.length, level);
-      assert(isError(bytes) === 0, 'the compression must succeed with the maximum target size', { bytes });
+      assert(isError(bytes) === 0, 'compression must succeed when the output buffer has the worst-case size', {
+        bytes,
+      });
       return this.#copyOut(target, bytes);
     });
   }

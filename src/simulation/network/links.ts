@@ -92,7 +92,7 @@ export class SimulatedLink {
   }
 
   wait(waiter: LinkWaiter): void {
-    assert(!this.isOpen, 'a stream must wait only for a closed link', { from: this.from, to: this.to });
+    assert(!this.isOpen, 'a stream must not wait for a link that is already open', { from: this.from, to: this.to });
     this.#waiters.add(waiter);
   }
 

@@ -125,7 +125,9 @@ export class SimulatedNetwork {
   connect(request: StreamRequest, handlers: StreamHandlers): StreamSide {
     const { incarnation, machine: to, incoming, onOver } = request;
     const from = incarnation.processName;
-    assert(this.#connections.size < connectionsMax, 'the number of open streams must be limited', { connectionsMax });
+    assert(this.#connections.size < connectionsMax, 'the number of open streams must not exceed its limit', {
+      connectionsMax,
+    });
     this.#connectionsSoFar += 1;
     const name = `#${this.#connectionsSoFar} ${incoming.method}`;
     const pipe = (link: SimulatedLink, deliver: (frames: readonly StreamFrame[]) => void): StreamPipe =>

@@ -59,7 +59,9 @@ export class StreamPipe implements LinkWaiter {
     if (!isSamePacket) this.#lastDueMs = Math.max(this.#lastDueMs, nowMs + this.#link.drawDelayMs());
     this.#lastSentAtAction = actionsRun;
     const queued = this.#frames.push({ frame, dueMs: this.#lastDueMs });
-    assert(queued.ok, 'the number of frames in flight must be limited', { framesOnTheWayMax: framesInFlightMax });
+    assert(queued.ok, 'the number of frames in flight must not exceed its limit', {
+      framesOnTheWayMax: framesInFlightMax,
+    });
     this.#arm();
   }
 

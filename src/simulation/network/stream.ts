@@ -75,8 +75,8 @@ export class StreamSide implements OpenedStream, AcceptedStream {
 
   send(ownedParts: OwnedParts): void {
     if (!this.#mayAct('send')) return;
-    assert(this.#creditBytes > 0, 'a message must be sent only with credit', { stream: this.name });
-    assert(!this.#hasEnded, 'a side must not send messages after it has ended its direction', { stream: this.name });
+    assert(this.#creditBytes > 0, 'a stream must have flow-control credit to send a message', { stream: this.name });
+    assert(!this.#hasEnded, 'a stream must not send messages after its half-close', { stream: this.name });
     // The stream sends a copy, because a later change of the bytes must not affect another process.
     const bytes = joined(ownedParts);
     this.#creditBytes -= bytes.length;
@@ -87,7 +87,7 @@ export class StreamSide implements OpenedStream, AcceptedStream {
     if (!this.#mayAct('release')) return;
     assert(
       receivedBytes >= 0 && receivedBytes <= this.#heldBytes,
-      'a side must release only bytes that it has received',
+      'a stream must not release more bytes than it has received',
       {
         stream: this.name,
         receivedBytes,
@@ -100,7 +100,7 @@ export class StreamSide implements OpenedStream, AcceptedStream {
   }
 
   end(): void {
-    assert(this.#role === 'opener', 'only the opener may end its direction of the stream', { stream: this.name });
+    assert(this.#role === 'opener', 'only the side that opened a stream may half-close it', { stream: this.name });
     if (!this.#mayAct('end') || this.#hasEnded) return;
     this.#hasEnded = true;
     this.outgoing.send({ type: 'end' });
@@ -113,7 +113,9 @@ export class StreamSide implements OpenedStream, AcceptedStream {
   }
 
   close(status: Status): void {
-    assert(this.#role === 'acceptor', 'only the acceptor may close a stream with a status', { stream: this.name });
+    assert(this.#role === 'acceptor', 'only the side that accepted a stream may close it with a status', {
+      stream: this.name,
+    });
     if (!this.#mayAct('close')) return;
     this.#closesAs = status;
     if (this.#creditBytes > 0) this.breakOff(status, status);
@@ -145,7 +147,7 @@ export class StreamSide implements OpenedStream, AcceptedStream {
 
   #receiveOne(frame: StreamFrame): void {
     const handlers = this.#handlers;
-    assert(handlers !== undefined, 'a side that receives messages must have handlers', { stream: this.name });
+    assert(handlers !== undefined, 'a stream must have handlers before it receives messages', { stream: this.name });
     switch (frame.type) {
       case 'open':
         break;
@@ -155,9 +157,13 @@ export class StreamSide implements OpenedStream, AcceptedStream {
       case 'credit': {
         const before = this.#creditBytes;
         this.#creditBytes += frame.bytes;
-        assert(this.#creditBytes <= this.#limits.windowBytes, 'credit must never exceed the window', {
-          stream: this.name,
-        });
+        assert(
+          this.#creditBytes <= this.#limits.windowBytes,
+          'the flow-control credit must never exceed the window size',
+          {
+            stream: this.name,
+          },
+        );
         if (before <= 0 && this.#creditBytes > 0) handlers.onCredit();
         break;
       }

@@ -48,7 +48,7 @@ export class SimulatedDevice<Fault extends string> {
 
   /** Calls `onComplete` after a random time, which simulates the duration of the operation. */
   start(latency: DiskLatency, onComplete: () => void): { cancel(): void } {
-    assert(this.#inFlight < operationsInFlightMax, 'the number of operations in flight must be limited', {
+    assert(this.#inFlight < operationsInFlightMax, 'the number of operations in flight must not exceed its limit', {
       operationsInFlightMax,
     });
     this.#inFlight += 1;

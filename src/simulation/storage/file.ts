@@ -112,7 +112,7 @@ export class SimulatedDiskFile {
     for (const change of this.#takeUpTo(mark)) apply(this.#durable, change);
     assert(
       this.#unsynced.every(({ sequence }) => sequence > mark),
-      'a sync must make all changes durable that were made before its start',
+      'after a sync, all changes made before the sync began must be durable',
       { mark },
     );
   }

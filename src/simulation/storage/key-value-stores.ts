@@ -170,7 +170,7 @@ class StoresOfIncarnation implements KeyValueStores {
       work: () => {
         if (!machine.mustFail(kind)) return work();
         onFailure?.();
-        throw new FaultError('the disk below a store failed', { operation: name });
+        throw new FaultError('the disk of a key-value store failed', { operation: name });
       },
       cutShort,
     });

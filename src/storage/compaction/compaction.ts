@@ -197,7 +197,7 @@ export class LogCompaction {
     };
     const upTo = await this.#buildOffsetMap(keys, { from, upTo: most, isAborted, onMarker }, request.throttle);
     if (typeof upTo !== 'number') return upTo;
-    assert(upTo <= plan.upTo, 'S15: compaction must not delete a record because of an uncommitted record', {
+    assert(upTo <= plan.upTo, 'S15: compaction must not let an uncommitted record replace an older record', {
       upTo,
       planned: plan.upTo,
     });

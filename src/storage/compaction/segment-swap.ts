@@ -223,7 +223,7 @@ export async function renameSwappedFiles(folder: LogFolder, bases: readonly Offs
 }
 
 async function finishSwap(folder: LogFolder, begun: LogCheckpoint): Promise<LogCheckpoint> {
-  assert(begun.swapping.length > 0, 'the checkpoint must announce a segment replacement');
+  assert(begun.swapping.length > 0, 'the checkpoint must record that a segment swap is in progress');
   const known = new Set<Offset>(begun.sealed.map(({ base }) => base));
   const { bases } = classifyFiles(await folder.disk.list(folder.path));
   for (const base of bases) if (base < begun.active.base && !known.has(base)) await folder.markDeleted(base);

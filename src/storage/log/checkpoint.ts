@@ -116,7 +116,7 @@ function mergeClosest(marks: readonly CompactionPass[]): readonly CompactionPass
   // The loop never merges the last pass, because its time shows when the log was last compacted.
   for (let at = 1; at < marks.length - 2; at += 1) if (spanMs(at) < spanMs(closest)) closest = at;
   const [one, next] = [marks[closest], marks[closest + 1]];
-  assert(one !== undefined && next !== undefined, 'the list must have two passes to merge');
+  assert(one !== undefined && next !== undefined, 'a merge of compaction passes must have at least two passes');
   const joined = { ...next, firstAtMs: one.firstAtMs, lastAtMs: Math.max(one.lastAtMs, next.lastAtMs) };
   return [...marks.slice(0, closest), joined, ...marks.slice(closest + 2)];
 }

@@ -185,7 +185,7 @@ function scheduleRemoval({ on, clock, eventLog, delayMs }: LogRemovalOptions, fo
       await removeFolder(on.disk, folder);
     } catch (cause) {
       if (cause instanceof InvariantError) throw cause;
-      eventLog.emit('warn', 'failed to delete the folder of a deleted log; the next start tries again', {
+      eventLog.emit('warn', 'failed to delete the folder of a deleted log; the broker tries again at the next start', {
         folder,
         cause: String(cause),
       });

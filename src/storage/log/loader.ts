@@ -169,7 +169,10 @@ async function copyTail(folder: LogFolder, { build, tail, durable, end }: FoundT
     for (let at = durable.position; at < end.position; at += copiedAtOnceBytes) {
       const length = Math.min(copiedAtOnceBytes, end.position - at);
       const bytes = await folder.use(build.base, 'log', (file) => file.read(at, length));
-      assert(bytes.length === length, 'the second read of the scanned bytes must return all bytes', { at, length });
+      assert(bytes.length === length, 'a read of bytes that were already scanned must return the full length', {
+        at,
+        length,
+      });
       await copy.write(at - durable.position, [bytes]);
     }
     await copy.sync();

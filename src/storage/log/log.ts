@@ -243,7 +243,7 @@ export class PartitionLog {
     const { logEndOffset, localLogStartOffset } = this;
     assert(
       start >= logEndOffset || start < localLogStartOffset,
-      'S13: the new start of a reset log must be outside its old offsets',
+      'S13: when a log is reset, its new start offset must be outside its old offset range',
       {
         start,
         logEnd: logEndOffset,

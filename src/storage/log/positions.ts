@@ -134,7 +134,9 @@ export class LogPositions {
   }
 
   #begin(end: Offset): void {
-    assert(this.#written === this.#assigned, 'a truncation must wait for running writes', () => ({ ...this.position }));
+    assert(this.#written === this.#assigned, 'a truncation must wait until all writes have finished', () => ({
+      ...this.position,
+    }));
     this.#generation += 1;
     this.#assigned = end;
     this.#written = end;

@@ -319,10 +319,13 @@ export class LogReader {
       if (request.from >= limit.below) break;
       inspections += 1;
       if (inspections > inspectionsMax)
-        throw new FaultError('a segment returns invalid data although its inspection found no damage', {
-          segment: segment.base,
-          flaw: run.flaw,
-        });
+        throw new FaultError(
+          'reads of a segment return invalid data, although an inspection of the segment found no damage',
+          {
+            segment: segment.base,
+            flaw: run.flaw,
+          },
+        );
       await inspect(segment);
       this.#cursors.clear();
       segment = segments.segmentAt(request.from);

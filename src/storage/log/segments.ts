@@ -172,10 +172,14 @@ export class LogSegments {
   reset(active: ActiveSegment): void {
     const start = active.base;
     const isElsewhere = start >= this.#active.end.offset || start < this.#localLogStartOffset;
-    assert(isElsewhere && active.sizeBytes === 0, 'S13: the new start of a reset log must be outside its old offsets', {
-      start,
-      end: this.#active.end.offset,
-    });
+    assert(
+      isElsewhere && active.sizeBytes === 0,
+      'S13: when a log is reset, its new start offset must be outside its old offset range',
+      {
+        start,
+        end: this.#active.end.offset,
+      },
+    );
     this.epochs.truncateTo(this.epochs.starts[0]?.start ?? start);
     this.#sealed = [];
     this.#damaged = [];

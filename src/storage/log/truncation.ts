@@ -23,7 +23,7 @@ import type { LogSettings } from './settings.ts';
  */
 export async function finishTruncation(folder: LogFolder, begun: LogCheckpoint): Promise<LogCheckpoint> {
   const { active } = begun;
-  assert(begun.isTruncating, 'the checkpoint must announce a truncation');
+  assert(begun.isTruncating, 'the checkpoint must record that a truncation is in progress');
   const { bases } = classifyFiles(await folder.disk.list(folder.path));
   for (const base of bases) if (base > active.base) await folder.markDeleted(base);
   const isEmpty = active.position === 0 && begun.sealed.length === 0;
@@ -80,9 +80,13 @@ export async function findTruncationPoint(
       },
     }),
   );
-  assert(cut.end.offset <= to || cut.sizeBytes === 0, 'no batch after the truncation offset may remain', () => ({
-    ...cut.summary,
-    to,
-  }));
+  assert(
+    cut.end.offset <= to || cut.sizeBytes === 0,
+    'a truncation must remove all batches after the truncation offset',
+    () => ({
+      ...cut.summary,
+      to,
+    }),
+  );
   return cut;
 }

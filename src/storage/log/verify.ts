@@ -204,11 +204,11 @@ class Verification {
   #checkStart({ startsAt }: FolderInventory): void {
     const { isTruncating, active, localLogStartOffset, swapping } = this.#checkpoint;
     if (isTruncating) {
-      const what = `a truncation at offset ${active.offset} is not finished; the next start finishes it`;
+      const what = `a truncation at offset ${active.offset} is not finished; the broker finishes it at the next start`;
       this.#add({ type: 'unfinished-truncation', isDamage: false, file: checkpointNames[0], what });
     }
     if (swapping.length > 0) {
-      const what = 'a replacement of segments by compacted segments is not finished; the next start finishes it';
+      const what = 'compaction has not finished replacing the old segments; the broker finishes this at the next start';
       this.#add({ type: 'unfinished-compaction', isDamage: false, file: checkpointNames[0], what });
     }
     if (startsAt === undefined) return;
@@ -288,7 +288,7 @@ class Verification {
     if (baseOffset >= active.offset) return this.#epochs.append(leaderEpoch, baseOffset);
     if (this.#checkpoint.sequence === 0 || this.#epochs.epochAt(baseOffset) === leaderEpoch) return;
     const range = { from: baseOffset, to: nextOffset };
-    const what = `the batch at byte ${position} has epoch ${leaderEpoch}, but the epoch history has another epoch for this offset`;
+    const what = `the batch at byte ${position} has epoch ${leaderEpoch}, but the epoch history has a different epoch for the offset of this batch`;
     this.#add({ type: 'wrong-epoch', isDamage: true, file, range, what });
   }
 
@@ -328,7 +328,7 @@ class Verification {
       const found = await findProducerSnapshot(this.#folder, at);
       if (found?.offset === at) continue;
       const what =
-        'the producer snapshot is unreadable; the next start uses an older snapshot, or reads the producer state from the log';
+        'the producer snapshot is unreadable; at the next start, the broker uses an older snapshot or reads the producer state from the log';
       this.#add({ type: 'unreadable-hint', isDamage: false, file, what });
     }
   }
@@ -337,12 +337,13 @@ class Verification {
     if (checkpointCopies === checkpointNames.length) return;
     const [file] = checkpointNames;
     if (checkpointCopies > 0) {
-      const what = 'one of the two checkpoint files is unreadable or outdated; the next start writes this file again';
+      const what =
+        'one of the two checkpoint files is unreadable or outdated; the broker rewrites this file at the next start';
       this.#add({ type: 'unreadable-checkpoint', isDamage: false, file, what });
       return;
     }
     const what =
-      'both checkpoint files are unreadable; the next start of the broker rebuilds them from the batches, but cannot know which batches were durable';
+      'both checkpoint files are unreadable; at the next start, the broker rebuilds them from the batches, but cannot know which batches were durable';
     this.#add({ type: 'unreadable-checkpoint', isDamage: true, file, what });
   }
 
@@ -363,4 +364,4 @@ class Verification {
 }
 
 const savedBytesFinding =
-  'the broker removed these bytes from the log after an interrupted write; the file can be deleted';
+  'this file contains bytes that the broker removed from the log after an interrupted write; the file can be deleted';

@@ -244,7 +244,9 @@ class HeaderChecksumWriter {
    * header checksums.
    */
   constructor(options: Pick<LogWriterOptions, 'folder' | 'segments' | 'clock'>, endBytes: number) {
-    assert(endBytes % headerChecksumBytes === 0, 'the file must not contain incomplete entries', { endBytes });
+    assert(endBytes % headerChecksumBytes === 0, 'the header checksum file must not contain incomplete entries', {
+      endBytes,
+    });
     this.#options = options;
     this.#endBytes = endBytes;
     this.#durable = options.segments.active.end;

@@ -60,7 +60,7 @@ export class RaftLogIndex {
   placeAt(index: LogIndex): LogPlace {
     if (index === this.#start.index) return this.#start;
     const chain = this.#chains[index - this.#start.index - 1];
-    assert(chain !== undefined, 'the log must contain the index', { index, start: this.#start.index });
+    assert(chain !== undefined, 'the log must contain an entry at this index', { index, start: this.#start.index });
     return { index, term: this.#termAt(index), chain };
   }
 

@@ -270,7 +270,7 @@ async function makeFiles({ disk, directory, stores }: RaftStoreOptions): Promise
   const folder = raftFolder(directory);
   const slots = await readSlots(disk, folder);
   if (slots.some((slot) => slot.type === 'whole' && slot.content.state.state.sequence > 1))
-    return refusedAsDamaged('the directory contains a raft store that the file "meta" does not list');
+    return refusedAsDamaged('the directory contains a raft store, but the file "meta" does not list this store');
   await disk.makeFolder(raftSnapshotsFolder(directory));
   // The key-value store could create its own folder. The code creates the folder here, because its name must be synced.
   await disk.makeFolder(storePath(folder));

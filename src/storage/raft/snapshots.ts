@@ -185,13 +185,9 @@ export class SnapshotWriter {
     const number = this.#chunksWritten;
     const { position } = chunkSpan(this.header, { number, sizeBytes: this.sizeBytes });
     this.#contentCrc = crc32c(content, this.#contentCrc);
-    assert(
-      !this.#isChunkInFlight,
-      'two writes of a snapshot must not run at the same time, and no write may follow a failed write',
-      {
-        number,
-      },
-    );
+    assert(!this.#isChunkInFlight, 'a write to a snapshot must not begin until the previous write has succeeded', {
+      number,
+    });
     this.#isChunkInFlight = true;
     await this.#file.write(position, [encodeChunk(number, content)]);
     this.#isChunkInFlight = false;
@@ -274,7 +270,7 @@ export class RaftSnapshots {
   }
 
   async finishLocal(writer: SnapshotWriter): Promise<SnapshotDescription> {
-    assert(writer === this.#local, 'only the snapshot writer that was created last may finish its snapshot');
+    assert(writer === this.#local, 'only the newest snapshot writer may finish its snapshot');
     this.#local = undefined;
     return { ...writer.header, pointer: await writer.finish() };
   }
@@ -395,7 +391,7 @@ async function checkWhole(
     if (!header.ok) return refusedAsDamaged(header.problem);
     const described = { ...header.value, pointer };
     if (!isSamePlace(described.place, pointer.place))
-      return refusedAsDamaged('the last entry of the snapshot differs from the state record', {
+      return refusedAsDamaged('the snapshot and the state record disagree about the last entry of the snapshot', {
         index: pointer.place.index,
       });
     let contentCrc = 0;

@@ -61,11 +61,9 @@ export function storedBatch(ownedBytes: Uint8Array): StoredBatch {
     sizeBytes: header.sizeBytes,
     given: ownedBytes.length,
   }));
-  assert(
-    ownedBytes.length <= storedBatchBytesMax,
-    'an appended batch must not be larger than the maximum size of a read',
-    () => ({ sizeBytes: ownedBytes.length }),
-  );
+  assert(ownedBytes.length <= storedBatchBytesMax, 'an appended batch must not exceed the maximum read size', () => ({
+    sizeBytes: ownedBytes.length,
+  }));
   return {
     ownedBytes,
     baseOffset: offset(header.baseOffset),

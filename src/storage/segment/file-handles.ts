@@ -121,7 +121,7 @@ export class FileHandles {
   async #makeRoom(): Promise<void> {
     while (this.#handles.size >= this.#openMax) {
       const idle = [...this.#handles.values()].find(({ users }) => users === 0);
-      assert(idle !== undefined, 'a caller with a permit must find a file that the pool can close');
+      assert(idle !== undefined, 'a full pool must have an idle file to close when a caller holds a permit');
       this.#handles.delete(idle.path);
       const file = await idle.file.catch(() => undefined);
       try {

@@ -41,7 +41,7 @@ export class FileWindow {
    * call of `show`.
    */
   borrowed(position: number): { readonly bytes: Uint8Array; readonly at: number } {
-    assert(position >= this.#start, 'a file must be read from its start to its end', () => ({
+    assert(position >= this.#start, 'a scan must not move backwards in the file', () => ({
       position,
       start: this.#start,
     }));
@@ -79,7 +79,7 @@ export class SegmentBuilder {
   constructor(active: ActiveSegment, startPosition = 0, keptHeaderChecksums: Uint8Array = new Uint8Array(0)) {
     assert(
       keptHeaderChecksums.length % headerChecksumBytes === 0,
-      'the kept header checksums must be complete entries',
+      'keptHeaderChecksums must not contain incomplete entries',
       {
         bytes: keptHeaderChecksums.length,
       },

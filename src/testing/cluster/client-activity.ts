@@ -93,5 +93,8 @@ export class ClientActivity {
 const log = warningLog();
 
 function warnAboutOpenCluster(): void {
-  log.emit('warn', 'the process ends although a test cluster is open; close the cluster even if a test fails');
+  log.emit(
+    'warn',
+    'the process is exiting while a test cluster is still open; always close the cluster, even if a test fails',
+  );
 }

@@ -268,7 +268,7 @@ export class TestCluster implements AsyncDisposable {
     while (!this.#takesPart(nodeId)) {
       this.#mustBeOpen();
       if (machine.state === 'down')
-        throw new FaultError('the node stopped during its start', { nodeId, ...this.#latest() });
+        throw new FaultError('the node stopped while it was starting', { nodeId, ...this.#latest() });
       await delay(this.#clock, pollMs);
     }
   }

@@ -16,13 +16,16 @@ export const logAnomalies = {
   'phantom-read': { severity: 'violation', meaning: 'A client polled a value that no client had sent.' },
   'aborted-read': {
     severity: 'violation',
-    meaning: 'A client polled a value although the send of this value had failed (G1a).',
+    meaning: 'A client polled a value from a send that had failed (G1a).',
   },
   'precommitted-read': { severity: 'violation', meaning: 'A transaction polled its own uncommitted values.' },
-  'intermediate-read': { severity: 'noted', meaning: 'A poll ended between the values of a transaction (G1b).' },
+  'intermediate-read': {
+    severity: 'noted',
+    meaning: 'A poll ended in the middle of the values that one transaction sent (G1b).',
+  },
   'lost-write': {
     severity: 'violation',
-    meaning: 'No client polled an acknowledged value, although a consumer read past the offset of this value.',
+    meaning: 'An acknowledged value was never polled, although a consumer read past its offset.',
   },
   'lost-weak-write': {
     severity: 'noted',
@@ -30,7 +33,7 @@ export const logAnomalies = {
   },
   'torn-transaction': {
     severity: 'violation',
-    meaning: 'Only a part of a transaction with an unknown outcome is in the log.',
+    meaning: 'The outcome of a transaction is unknown, and the log contains only some of its values.',
   },
   unseen: {
     severity: 'violation',
@@ -38,7 +41,7 @@ export const logAnomalies = {
   },
   'not-yet-seen': {
     severity: 'noted',
-    meaning: 'No client polled an acknowledged value, but clients did not read the partitions to the end.',
+    meaning: 'An acknowledged value was never polled, but clients did not read the partitions to the end.',
   },
   'internal-nonmonotonic-poll': {
     severity: 'violation',
@@ -46,7 +49,7 @@ export const logAnomalies = {
   },
   'internal-poll-skip': {
     severity: 'violation',
-    meaning: 'The result of one poll or transaction did not contain a value, but contained values before and after it.',
+    meaning: 'One poll or transaction skipped a value: it returned the values before and after the skipped value.',
   },
   'nonmonotonic-poll': {
     severity: 'violation',
@@ -74,8 +77,7 @@ export const logAnomalies = {
   },
   'skipped-input': {
     severity: 'violation',
-    meaning:
-      'A consumer group has committed transactions for the values before and after a value, but not for this value.',
+    meaning: 'The committed transactions of a consumer group skipped a value: they processed earlier and later values.',
   },
   'internal-nonmonotonic-send': {
     severity: 'violation',
@@ -91,7 +93,7 @@ export const logAnomalies = {
   },
   'realtime-nonmonotonic-send': {
     severity: 'violation',
-    meaning: 'A client sent a value after the log had stored another value, but the later value has the lower offset.',
+    meaning: 'A client sent value B after the log had stored value A, but B has a lower offset than A.',
   },
   'send-skip': {
     severity: 'noted',

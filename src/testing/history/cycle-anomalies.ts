@@ -207,7 +207,10 @@ export function componentsOf(graph: DependencyGraph, kinds: number): Int32Array 
       else if (component[to] === -1) low[node] = Math.min(low[node] as number, index[to] as number);
     }
   }
-  assert(open.length === 0 && visited === nodes, 'every node must be in a component', { visited, nodes });
+  assert(open.length === 0 && visited === nodes, 'every node must be in a strongly connected component', {
+    visited,
+    nodes,
+  });
   return component;
 }
 
@@ -231,7 +234,7 @@ export function cycleThrough(
   const returnPath: DependencyEdge[] = [];
   for (let node = edge.from; node !== edge.to;) {
     const step = incomingEdges.get(node);
-    assert(step !== undefined, 'the nodes of a component must reach each other', { node });
+    assert(step !== undefined, 'the nodes of a strongly connected component must reach each other', { node });
     returnPath.push(step);
     node = step.from;
   }

@@ -197,7 +197,8 @@ function lineProblem(fields: unknown): string | undefined {
   const byType = shapes.get(f);
   if (byType === undefined) return `the field f must be one of ${[...shapes.keys()].join(', ')}`;
   const found = byType.get(type as string);
-  if (found === undefined) return `the type of a ${String(f)} must be one of ${[...byType.keys()].join(', ')}`;
+  if (found === undefined)
+    return `the field type of a ${String(f)} line must be one of ${[...byType.keys()].join(', ')}`;
   if ('checks' in found) return shapeProblem(fields, found);
   return shapeProblem(fields, 'topic' in fields ? found.withTopic : found.without);
 }

@@ -125,7 +125,8 @@ export class ObservedHistory {
   }
 
   #begin(line: PollLine | TransactionLine, sends: readonly ObservedValue[]): string | undefined {
-    if (this.#open.has(line.process)) return 'the call begins while a poll or transaction of this process is in flight';
+    if (this.#open.has(line.process))
+      return 'the line begins a call while a poll or transaction of this process is in flight';
     this.#open.set(line.process, this.#operation(line, sends));
     return undefined;
   }

@@ -142,7 +142,7 @@ export class ObservedLog {
 
 export function lineOfPlace({ ackedLine, polledLine }: Place): number {
   const line = Math.min(ackedLine ?? Infinity, polledLine ?? Infinity);
-  assert(line < Infinity, 'each proven offset must have an acknowledgement or a poll');
+  assert(line < Infinity, 'each observed offset must come from an acknowledgement or a poll');
   return line;
 }
 

@@ -203,7 +203,7 @@ function reportSkip(
       lines: [fromLine, line, skipped[0]?.polledLine],
       explanation:
         `Process ${process} was at offset ${from} of ${log.name} and ${did} offset ${to}, ` +
-        `without ${quote(values)} in between.`,
+        `so it skipped ${quote(values)}.`,
     };
   });
 }

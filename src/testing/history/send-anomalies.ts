@@ -165,7 +165,7 @@ function describeSkip(pair: SendPair, skipped: readonly Place[]): AnomalyEvidenc
   const own = [last.value.value, value.value];
   const between = skipped.map((place) => place.value.value);
   const offsets = skipped.map(({ offset }) => offset);
-  const explanation = `A transaction sent ${quote(own)} to ${log.name}, and ${quote(between)} is in between.`;
+  const explanation = `A transaction sent ${quote(own)} to ${log.name}, but the log has ${quote(between)} between these values.`;
   return { log, values: [...own, ...between], offsets, lines: linesOf(pair), explanation };
 }
 

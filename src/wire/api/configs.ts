@@ -213,7 +213,7 @@ function resourceFromWire(message: odradek.v1.ConfigResource.$Properties | null 
     const written = /^[1-9]\d{0,9}$/.test(name) ? Number(name) : name;
     return { scope, brokerId: valueOrFail('resource.name', parseBrokerId(written)) };
   }
-  return name === '' ? { scope } : failField('resource.name', name, 'must be empty for the scope cluster');
+  return name === '' ? { scope } : failField('resource.name', name, 'must be empty if the scope is cluster');
 }
 
 function entryToWire({ source, ...entry }: ConfigEntry): odradek.v1.ConfigEntry.$Properties {

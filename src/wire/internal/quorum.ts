@@ -48,7 +48,7 @@ function statusOfHelloProblem({ type, ours, named }: HelloProblem): Status {
   const subject = { 'other-cluster': 'cluster', 'other-voter': 'voter', 'other-directory': 'directory' }[type];
   const remedy =
     type === 'other-directory'
-      ? 'if the disk of the voter was replaced, remove the voter with its old directory and add it again with the new directory'
+      ? 'if the disk of the voter was replaced, remove the voter with its old directory id and add it again with its new directory id'
       : 'correct the peer endpoints in the configuration';
   return statusOfError(
     type === 'other-cluster' ? 'cluster-id-mismatch' : 'invalid-voter-key',

@@ -107,7 +107,7 @@ function describeHelloProblem(problem: ReplicaHelloProblem): [ErrorName, string]
         `the request is for broker ${problem.named}, but this broker has the id ${problem.ours}: correct the endpoints of the brokers`,
       ];
     case 'unknown-sender':
-      return ['broker-not-registered', `this broker does not know a registration of broker ${problem.from}`];
+      return ['broker-not-registered', `broker ${problem.from} is not registered in the metadata of this broker`];
     case 'other-broker-epoch':
       return [
         'stale-broker-epoch',

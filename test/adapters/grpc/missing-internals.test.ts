@@ -39,7 +39,7 @@ test('a listener warns about missing internals of grpc-js and still serves', asy
   expect(warnings).toEqual([
     [
       'warn',
-      'this version of grpc-js is not fully supported: streams are slower and have fewer limits',
+      'this version of grpc-js is not fully supported: streams are slower, and some of their limits are not enforced',
       { missing: 'commonServerOptions.settings' },
     ],
   ]);

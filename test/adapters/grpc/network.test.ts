@@ -136,7 +136,7 @@ test.each(throwingPlaces)(
       expect(closedAs?.message).not.toContain('secret');
       expect(logged).toHaveLength(attempt);
     }
-    expect(logged[0]).toBe('error: a stream handler threw an error; the stream ends');
+    expect(logged[0]).toBe('error: a stream handler threw an error, so the node closes the stream');
     expect(bugs).toEqual([]);
   },
 );
@@ -168,7 +168,7 @@ test('a stream handler that throws at the caller ends its own stream and no othe
   await until('the throwing stream has closed', () => closed.length > 0 && other.messages.length === 1);
   expect(closed).toEqual(['internal']);
   expect(other.count('close')).toBe(0);
-  expect(logged).toEqual(['error: a stream handler threw an error; the stream ends']);
+  expect(logged).toEqual(['error: a stream handler threw an error, so the node closes the stream']);
 });
 
 test('a handler that throws in onClose affects nothing else', async () => {
@@ -234,7 +234,9 @@ test('at the limit of connections, the connection that is idle for the longest t
   const sockets = [await dial(listener), await dial(listener), await dial(listener)];
   for (const socket of sockets) socket.resume();
   await until('the first one is closed', () => sockets[0]?.readyState === 'closed');
-  expect(logged).toEqual(['warn: rejecting connections: the listener or one client address has too many connections']);
+  expect(logged).toEqual([
+    'warn: rejecting connections: too many connections are open, in total or from one client address',
+  ]);
   // A client that keeps connections open does not lock out other clients.
   expect((await talk(channel)).closedAs?.name).toBe('ok');
   for (const socket of sockets) socket.destroy();

@@ -201,7 +201,7 @@ test('the port for nodes accepts only connections of nodes', async () => {
   expect(await call(authority.admin('alice'))).toMatchObject({ closedAs: 'unavailable' });
   expect(await call(undefined)).toMatchObject({ closedAs: 'unavailable' });
   expect(accepted).toEqual([]);
-  expect(logged).toEqual(['admin alice cannot use the port for nodes']);
+  expect(logged).toEqual(['admin alice cannot use the peer port, which is only for nodes']);
   expect(await call(authority.node(2))).toMatchObject({ closedAs: 'ok' });
 });
 

@@ -151,7 +151,7 @@ describe('cluster health', () => {
     const [finding, ...others] = (await healthOf(server)).findings;
     expect(others).toEqual([]);
     expect(finding).toMatchObject({ code: 'DRAIN_BLOCKED', subjects: ['orders-0', 'orders-1'] });
-    expect(finding?.summary).toContain('no other broker can receive 2 replicas of broker 3');
+    expect(finding?.summary).toContain('2 replicas of broker 3 cannot move to another broker');
     server.controller.addBroker(4);
     expect(codesOf(await healthOf(server))).toEqual([]);
   });

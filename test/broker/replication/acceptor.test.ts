@@ -50,8 +50,8 @@ test('a replication stream with no hello, two hellos or an unreadable hello is c
   );
   const ahead = joined(replicaFrameCodec.encodeControl([{ number: 9, key: keyOf(0) }], []));
   const conversations: readonly (readonly [RegExp, readonly Uint8Array[]])[] = [
-    [/must start with a hello message and contain only one/, [message]],
-    [/must start with a hello message and contain only one/, [helloOf('control'), helloOf('control')]],
+    [/must start with a hello message and must not contain a second hello/, [message]],
+    [/must start with a hello message and must not contain a second hello/, [helloOf('control'), helloOf('control')]],
     [/not a valid message/, [new Uint8Array(20).fill(255)]],
     [/a message uses a partition number that the stream has not assigned/, [helloOf('control'), message]],
     [/numbers that the stream assigns to partitions are not consecutive/, [helloOf('control'), ahead]],

@@ -99,7 +99,7 @@ test('a broker with a wrong cluster, id or registration is rejected with the rea
       { ...self, clusterId: clusterId('e'.repeat(32)) },
       /the request is for cluster e+, but this broker belongs to cluster c+/,
     ],
-    [{ ...self, brokerId: brokerId(7) }, /does not know a registration of broker 7/],
+    [{ ...self, brokerId: brokerId(7) }, /broker 7 is not registered in the metadata of this broker/],
     [{ ...self, brokerEpoch: brokerEpoch(9) }, /has registered again with epoch 10: epoch 9 is fenced/],
     [{ ...self, brokerEpoch: brokerEpoch(11) }, /knows only epoch 10 of broker 1, not epoch 11/],
   ];

@@ -238,7 +238,7 @@ test('a bulk load continues after brokers were down for longer than one request 
   };
   const ran = await odradek.run(write, { lines, showsProgress: true, forMs: 60_000, meanwhile });
   expect(ran.failure).toBe(undefined);
-  expect(ran.err).toContain('no broker acknowledges records at the moment; the command waits up to 60s (--timeout)\n');
+  expect(ran.err).toContain('no broker is acknowledging records; the command waits up to 60s (--timeout)\n');
   expect(ran.err).toMatch(/50000 records written to orders\n$/);
   const { out } = await odradek.run(read);
   expect([...out].sort()).toEqual([...lines].sort());

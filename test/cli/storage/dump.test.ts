@@ -207,5 +207,5 @@ test('the side files of a log are printed too, with their damage', async () => {
 test('a LevelDB file is rejected by its name, and not reported as damaged', async () => {
   const paths = ['voter/store/000003.log'];
   const dumped = dumpStorageFiles(new RecordedTerminal(), { paths, isDeep: false, output: 'table' });
-  await expect(dumped).rejects.toThrow('is a LevelDB file');
+  await expect(dumped).rejects.toThrow('it is a LevelDB file');
 });

@@ -48,7 +48,7 @@ test('errors are listed completely, and one is found by its name or number in an
   );
   expect(await odradek('errors', 'NOT_LEEDER')).toEqual({
     out: '',
-    err: 'odradek: there is no error NOT_LEEDER; did you mean not-leader?\n  list all errors with: odradek errors\n  the output of `odradek cluster health` already explains problems such as NO_LEADER\n',
+    err: 'odradek: there is no error NOT_LEEDER; did you mean not-leader?\n  list all errors with: odradek errors\n  health problems, such as NO_LEADER, are explained in the output of `odradek cluster health`\n',
     code: 3,
   });
 });

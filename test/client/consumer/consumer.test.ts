@@ -280,7 +280,9 @@ test('invalid options are rejected with the valid values', () => {
   expect(consume({ topics: [{ topic: 'orders' }] })).toThrow('topics contains an object');
   expect(consume({ from: 'begin' })).toThrow('use earliest, latest, or a Date');
   expect(consume({ form: 'earliest' })).toThrow('there is no option form');
-  expect(consume({ partitions: [{ topic: 'y', partition: 0 }] })).toThrow('belongs to none of the topics: x');
+  expect(consume({ partitions: [{ topic: 'y', partition: 0 }] })).toThrow(
+    'belongs to a topic that is not in the option topics: x',
+  );
   expect(consume({ bufferBytes: 1 })).toThrow('use a number of at least 65536');
   expect(consume({ positions: [{ topic: 'x', partition: 0, offset: -1 }] })).toThrow('offset is -1');
 });

@@ -73,7 +73,7 @@ describe('sending records', () => {
     }
     await machine.run(({ clock }) => delay(clock, 2_000));
     expect(isLastWritten).toBe(true);
-    expect(machine.output).toContain('warn: a partition cannot be written; the producer keeps trying');
+    expect(machine.output).toContain('warn: the producer cannot write to a partition and keeps trying');
   });
 
   test('with few requests in flight, batches are sent before they are full', async () => {

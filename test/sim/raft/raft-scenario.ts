@@ -38,9 +38,9 @@ export const raftScenario: Scenario = {
     ...diskFaults,
     ...storeFaults,
     sentenceCounter(damageSentence),
-    sentenceCounter('the cluster contains this voter with another directory id, so this node does not vote'),
+    sentenceCounter('the cluster has a different directory id for this voter, so this node does not vote'),
     sentenceCounter(
-      'this node is not one of the first voters of the cluster, and votes only after AddVoter has added the node',
+      'this node is not one of the voters that created the cluster, so it votes only after it is added with AddVoter',
     ),
     'raft: command retried',
     'raft: disk wiped',

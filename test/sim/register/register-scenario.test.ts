@@ -44,7 +44,7 @@ const oneCopy = 'every register behaves like a single copy';
 test.each<[RegisterBug, string, readonly FaultKind[] | undefined]>([
   ['acknowledges before the sync', forgets, undefined],
   ['takes one replica for a quorum', oneCopy, undefined],
-  ['asks only once', 'the healed machines must converge within the time limit', undefined],
+  ['asks only once', 'after the faults end, the machines must converge within the time limit', undefined],
   ['reuses its writer id after a restart', oneCopy, ['crash', 'rough weather']],
   ['starts over with what is left of a damaged journal', forgets, ['bit rot', 'crash']],
   ['serves what it read without making it durable again', forgets, ['sync failure', 'power cut']],

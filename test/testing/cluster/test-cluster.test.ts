@@ -107,7 +107,7 @@ test('an open cluster keeps the process running during calls, and not after them
   const words = ['--import', 'tsx', '--input-type=module', '--eval', program];
   const { status, stdout, stderr } = spawnSync(process.execPath, words, { encoding: 'utf8', timeout: 50_000 });
   expect({ status, stdout }, stderr).toEqual({ status: 0, stdout: 'waiting\n' });
-  expect(stderr).toContain('the process ends although a test cluster is open');
+  expect(stderr).toContain('the process is exiting while a test cluster is still open');
 });
 
 test('an invalid number of nodes is rejected with the valid range', async () => {

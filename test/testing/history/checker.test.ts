@@ -181,9 +181,3 @@ test('the anomaly documentation equals the anomaly table', () => {
   const rows = [...page.matchAll(/^\| `([\w-]+)` \| (violation|noted) \| (.+) \|$/gm)].map(([, ...cells]) => cells);
   expect(rows).toEqual(Object.entries(logAnomalies).map(([name, { severity, meaning }]) => [name, severity, meaning]));
 });
-
-test('the anomaly documentation equals the anomaly table', () => {
-  const page = readFileSync('src/testing/README.md', 'utf8');
-  const rows = [...page.matchAll(/^\| `([\w-]+)` \| (violation|noted) \| (.+) \|$/gm)].map(([, ...cells]) => cells);
-  expect(rows).toEqual(Object.entries(logAnomalies).map(([name, { severity, meaning }]) => [name, severity, meaning]));
-});

@@ -128,11 +128,15 @@ describe('a line with an invalid format', () => {
       { ...send, f: 'toString' },
       'the field f must be one of send, poll, txn, assign, subscribe, commit, crash, fault',
     ],
-    ['of an unknown type', { ...send, type: 'done' }, 'the type of a send must be one of invoke, ok, fail, info'],
+    [
+      'of an unknown type',
+      { ...send, type: 'done' },
+      'the field type of a send line must be one of invoke, ok, fail, info',
+    ],
     [
       'of a type that its kind does not have',
       { ...send, type: 'ok', f: 'crash' },
-      'the type of a crash must be one of info',
+      'the field type of a crash line must be one of info',
     ],
     ['that lacks a field', withoutTopic, 'lacks topic'],
     ['with a field too many', { ...send, offset: 3 }, 'has the unknown field offset'],
