@@ -28,6 +28,7 @@ const callerNames: Readonly<Record<string, CallerNames>> = {
     library: 'name the topics in the option partitions',
   },
   'set if_not_exists': { command: 'use --if-not-exists', library: 'set ifNotExists' },
+  'use a lower replication factor': { command: 'set a lower --replicas', library: 'set a lower replicationFactor' },
   UpdateFeatures: { command: '`odradek cluster features upgrade`', library: 'cluster.setFeatureLevel()' },
 };
 

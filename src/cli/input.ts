@@ -7,6 +7,7 @@ import type { Result } from '../base/result.ts';
 import type { ConfigsToSet } from '../client/admin/calls.ts';
 import type { ConfigChange } from '../metadata/commands.ts';
 import { findConfigDefinition } from '../metadata/configs.ts';
+import { kafkaConfigs } from '../metadata/kafka-configs.ts';
 import { CliError, usageError } from './errors.ts';
 import { byteSize, duration } from './setting-types.ts';
 import type { Terminal } from './terminal.ts';
@@ -71,6 +72,13 @@ export function configsToSet(changes: readonly ConfigChange[]): ConfigsToSet {
     configs.set(name, value);
   }
   return Object.fromEntries(configs);
+}
+
+/** The cluster stores some Kafka configs only because Kafka tools expect to read them back. */
+export function warnIgnoredConfigs(terminal: Terminal, configs: ConfigsToSet): void {
+  for (const [name, value] of Object.entries(configs))
+    if (value !== null && kafkaConfigs.has(name))
+      terminal.err(`the Kafka config ${name} is stored, but has no effect in Odradek\n`);
 }
 
 /** Reads the broker ids of the replicas of a partition, such as `3,1,2`. The first broker is the preferred leader. */

@@ -238,14 +238,15 @@ export interface TypedRecord<Key, Value> extends Omit<RecordToSend, 'key' | 'val
 
 /**
  * Throws an error if the record is not an object. A program in JavaScript can pass a string instead of a record by
- * mistake.
+ * mistake. Also rejects a copy `{ ...record }` of a consumed record, because this copy has lost the key and the headers.
  */
 export function checkRecord(given: unknown): void {
-  if (typeof given === 'object' && given !== null) return;
-  throw new OdradekError({
-    code: 'invalid-request',
-    message: `the record is ${describeValue(given)}; use an object, such as { key: 'u1', value: 'a coat' }`,
-  });
+  const isObject = typeof given === 'object' && given !== null;
+  if (isObject && (!('offset' in given) || 'key' in given)) return;
+  const message = isObject
+    ? 'the record has an offset but no key; { ...record } copies only the offset of a consumed record, so name the fields: { key: record.key, headers: record.headers, value }'
+    : `the record is ${describeValue(given)}; use an object, such as { key: 'u1', value: 'a coat' }`;
+  throw new OdradekError({ code: 'invalid-request', message });
 }
 
 /**

@@ -19,7 +19,7 @@ export function nameFromKafka(name: string): string {
   return namesFromKafka.get(name) ?? name;
 }
 
-/** Returns true if the prefix matches the Kafka name of an internal topic, but not its Odradek name. */
+/** An internal topic has a different name in the Kafka API. Returns true if the prefix matches only that Kafka name. */
 export function selectsOnlyKafkaName(prefix: string): boolean {
   return Array.from(internalNamesInKafka).some(
     ([name, inKafka]) => inKafka.startsWith(prefix) && !name.startsWith(prefix),

@@ -30,7 +30,7 @@ import {
   type FeatureRange,
   type MetadataImage,
 } from './image.ts';
-import { kafkaConfigs } from './kafka-configs.ts';
+import { kafkaConfigs, kafkaTypeTexts } from './kafka-configs.ts';
 import { storedSpelling } from './kafka-spelling.ts';
 import { clearEligible } from './leader-election.ts';
 import { metadataLimits } from './limits.ts';
@@ -82,7 +82,7 @@ export function checkConfigChanges(
       return refused({ type: 'invalid', field: 'configs', why });
     }
     if (kafkaConfig?.format.test(value ?? kafkaConfig.defaultValue) === false)
-      return refused({ type: 'invalid-config', name, value: value ?? '', why: `of the type ${kafkaConfig.type}` });
+      return refused({ type: 'invalid-config', name, value: value ?? '', why: kafkaTypeTexts[kafkaConfig.type] });
     if (definition === undefined) continue;
     const fits = value === undefined ? ok(undefined) : checkConfigValue(definition, storedSpelling(definition, value));
     if (!fits.ok) return refused({ type: 'invalid-config', name, value: value ?? '', why: fits.problem });

@@ -25,6 +25,16 @@ const formats: Readonly<Record<KafkaConfig['type'], RegExp>> = {
   list: /^/,
 };
 
+/** Each text completes the error message "The value must be …". */
+export const kafkaTypeTexts: Readonly<Record<KafkaConfig['type'], string>> = {
+  boolean: 'true or false',
+  compression: 'one of uncompressed, zstd, lz4, snappy, gzip, producer',
+  integer: 'a whole number',
+  long: 'a whole number',
+  double: 'a number',
+  list: 'a list of partitions and brokers such as 0:1,1:2, or *',
+};
+
 /** A list of partitions and brokers, such as `0:1,1:2`, or `*` for all replicas. */
 const throttledReplicas = /^(\*|\d+:\d+(,\d+:\d+)*)?$/;
 

@@ -155,8 +155,8 @@ const marksMax = 512;
 
 class CumulativeBytes {
   /**
-   * Each mark stores the number of bytes below its offset. The core needs no byte counts for offsets below the first
-   * mark.
+   * Each mark stores an offset and the total size of the batches that were added before this offset. The core needs no
+   * sizes for offsets below the first mark.
    */
   #marks: Mark[];
 

@@ -2,6 +2,7 @@
  * Tests commands that change the cluster: their requests, their questions and their errors.
  */
 import { describe, expect, test } from 'vitest';
+import { withCommandNames } from '../../src/base/caller-names.ts';
 import type { CommandContext } from '../../src/cli/cluster-client.ts';
 import { CliError } from '../../src/cli/errors.ts';
 import { drainBroker } from '../../src/cli/cluster/brokers.ts';
@@ -84,6 +85,26 @@ describe('topic', () => {
     expect(await noteOf(alterTopic, { config: ['min.insync.replicas=3'] })).toBe('');
     expect(await noteOf(alterTopic, { replicas: '2', dryRun: true })).toContain('the effective value is 2');
     expect(await noteOf(alterTopic, { replicas: '2', reset: ['min.insync.replicas'], dryRun: true })).toBe('');
+  });
+
+  test('commands say that a Kafka config has no effect', async () => {
+    const cluster = await smallCluster();
+    const config = ['compression.type=zstd'];
+    const note = 'the Kafka config compression.type is stored, but has no effect in Odradek\n';
+    const options = { topic: 'carts' };
+    expect((await cluster.run((context) => createTopic(context, 'carts', { config }))).stderr).toBe(note);
+    expect((await cluster.run((context) => alterTopic(context, 'carts', { config }))).stderr).toBe(note);
+    expect((await cluster.run((context) => setConfigs(context, config, options))).stderr).toBe(note);
+    const shown = await cluster.run((context) => showConfigs(context, ['compression.type'], options));
+    expect(failureOf(shown).message).toContain('has no effect in Odradek');
+    const wrong = await cluster.run((context) => setConfigs(context, ['compression.type=zip'], options));
+    expect(failureOf(wrong).message).toContain('must be one of uncompressed, zstd');
+  });
+
+  test('create with too few brokers names the option for fewer replicas', async () => {
+    const cluster = await smallCluster();
+    const ran = await cluster.run((context) => createTopic(context, 'carts', { replicas: '9' }));
+    expect(withCommandNames(failureOf(ran).message)).toContain('or set a lower --replicas');
   });
 
   test('create without brokers fails with a conflict, and says what to do next', async () => {

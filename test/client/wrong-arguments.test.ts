@@ -30,6 +30,8 @@ test.each<[call: string, values: unknown[], message: string]>([
   ['send', ['orders'], 'the record is undefined; use an object'],
   ['send', ['orders', { value: { total: 7 } }], 'its value is an object; keys, values and headers must be strings'],
   ['send', ['orders', { key: 7, value: 'x' }], 'its key is 7; keys, values and headers must be strings'],
+  ['send', ['orders', { offset: 0, value: 'x' }], '{ ...record } copies only the offset of a consumed record'],
+  ['send', [withTypes, { offset: 0, value: 'x' }], '{ ...record } copies only the offset of a consumed record'],
   ['send', [withTypes, 'text'], 'the record is "text"'],
   ['sendMany', [kafkaMessage], 'the topic is an object'],
   ['sendMany', ['orders', 'text'], 'the records are "text"; use a list'],

@@ -1,7 +1,8 @@
 /**
  * Encodes messages for HTTP/2 streams and TCP connections without allocating buffers. V8 runs a full garbage collection
- * whenever a few dozen megabytes of buffers have been allocated. With new buffers, these collections would use most of
- * the CPU time. Each gRPC message has a header of 5 bytes: one byte for compression (0) and four bytes for the length.
+ * whenever a few dozen megabytes of buffers have been allocated. If each message had a new buffer, garbage collection
+ * would use most of the CPU time. Each gRPC message has a header of 5 bytes: one byte for compression (0) and four bytes
+ * for the length.
  */
 import type { Duplex } from 'node:stream';
 import type { OwnedParts } from '../../ports/stream.ts';

@@ -10,6 +10,7 @@ import { checkMetadataLevel, type LevelTooLow } from '../../metadata/decide-conf
 import { canLower, featureDefinitions } from '../../metadata/features.ts';
 import type { MetadataRefusal, TopicRef } from '../../metadata/commands.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
+import { kafkaConfigs } from '../../metadata/kafka-configs.ts';
 import type { MetadataReply } from '../../quorum/metadata-quorum.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import { refusalProblem } from '../quorum/problems.ts';
@@ -282,6 +283,8 @@ export function unknownBroker(brokerId: number): ApiProblem {
 }
 
 export function unknownConfig(name: string, field: string): ApiProblem {
+  if (kafkaConfigs.has(name))
+    return atField('invalid-config', field, `the Kafka config ${name} has no effect in Odradek, so it is not listed`);
   const nearest = suggestion(
     shortened(name),
     configDefinitions.map((definition) => definition.name),

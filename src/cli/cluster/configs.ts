@@ -7,7 +7,7 @@ import type { ConfigChange } from '../../metadata/commands.ts';
 import type { ConfigEntry, ShownConfigDefinition } from '../../wire/api/configs.ts';
 import { callCluster, listAll, type CommandContext } from '../cluster-client.ts';
 import { usageError } from '../errors.ts';
-import { configsToSet, readBrokerId, readConfig } from '../input.ts';
+import { configsToSet, readBrokerId, readConfig, warnIgnoredConfigs } from '../input.ts';
 import { printDetails, printListing, type ListColumn } from '../output.ts';
 import { withNearestTopic } from '../topic/topics.ts';
 
@@ -97,6 +97,7 @@ async function changeConfigs(
     plain: { resource: resourceOf(owner), configs, changed: !validateOnly, metadataRevision: revision },
     text: () => `${ownerText(owner)}: ${validateOnly ? 'would ' : ''}${changes.join(', ')}\n`,
   });
+  warnIgnoredConfigs(context.terminal, configsToSet(configs));
 }
 
 function ownerOf({ broker, topic, group }: ResourceOptions): ConfigOwner {

@@ -111,7 +111,9 @@ function groupText(group: GroupDescription, isWide: boolean): string {
     ['state', group.state],
     ['lag', String(group.totalLag)],
     ['epoch', String(group.epoch)],
-    group.protocolType === '' ? ['assignor', group.assignor] : ['protocol', `${group.protocolType} ${group.protocol}`],
+    group.protocolType === ''
+      ? ['assignor', group.assignor]
+      : ['protocol', `${group.protocolType} ${group.protocol}`.trim()],
     ['coordinator', `broker ${group.coordinatorId}`],
   ]);
   const tables = [

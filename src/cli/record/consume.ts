@@ -140,7 +140,7 @@ async function findOffsets(
   if (unavailable.length > 0)
     context.terminal.err(
       `these partitions of ${topic} are not available: ${unavailable.join(', ')}\n` +
-        `  the command first prints the other partitions, and then waits up to ${Math.round(leftMs / 1000)}s for the unavailable partitions (--timeout)\n`,
+        `  the command first prints the other partitions, and then waits for the unavailable partitions; ${Math.round(leftMs / 1000)}s of --timeout are left\n`,
     );
   return { found, unavailable, leftMs };
 }

@@ -140,11 +140,11 @@ export async function runDev(options: DevOptions, terminal: Terminal): Promise<v
 }
 
 /**
- * Suggests the port 7081 or 7091 for `--port`, because commands look for a cluster at these two ports if `-b` is
- * omitted.
+ * Suggests the port 7081, because commands also look for a cluster at this port if `-b` is omitted. If the user has
+ * already tried this port, the suggestions continue with 7071, 7061 and so on.
  */
 function otherPort(port: string): string {
-  return `--port ${port === '7081' ? 7091 : 7081}`;
+  return `--port ${/^70[1-8]1$/.test(port) ? Number(port) - 10 : 7081}`;
 }
 
 /** Waits until the node accepts requests, because the commands in the welcome text would otherwise fail. */

@@ -6,7 +6,7 @@ import type { ConfigChange } from '../../metadata/commands.ts';
 import { printPlan } from '../cluster/move-plan.ts';
 import { callCluster, type CommandContext } from '../cluster-client.ts';
 import { usageError } from '../errors.ts';
-import { configsToSet, readAssignment, readOptionalCount, readOptionalNumber } from '../input.ts';
+import { configsToSet, readAssignment, readOptionalCount, readOptionalNumber, warnIgnoredConfigs } from '../input.ts';
 import { counted, printDetails } from '../output.ts';
 import { inSyncMinConfig, notReady, readTopicConfig, warnLargeInSyncMin, withNearestTopic } from './topics.ts';
 
@@ -56,6 +56,7 @@ export async function alterTopic(context: CommandContext, name: string, options:
     text: () =>
       `topic ${name} ${result}: ${counted(reply.partitionCount, 'partition')}${isReady || validateOnly ? '' : notReady}\n`,
   });
+  warnIgnoredConfigs(context.terminal, update.configs);
   await checkInSyncMin(context, name, update);
 }
 

@@ -16,7 +16,14 @@ import {
   type ReplicaLocation,
 } from '../cluster/logs.ts';
 import { CliError, suggestNearestName, usageError } from '../errors.ts';
-import { configsToSet, confirmChange, readAssignment, readConfig, readOptionalCount } from '../input.ts';
+import {
+  configsToSet,
+  confirmChange,
+  readAssignment,
+  readConfig,
+  readOptionalCount,
+  warnIgnoredConfigs,
+} from '../input.ts';
 import { counted, factLines, orDash, printDetails, printListing, tableOf, type ListColumn } from '../output.ts';
 
 const topicColumns: readonly ListColumn<TopicSummary>[] = [
@@ -239,7 +246,9 @@ export async function createTopic(context: CommandContext, name: string, options
     plain: { name, topicId, partitionCount, replicationFactor, created, isReady, metadataRevision: revision },
     text: () => `topic ${name} ${result}: ${size}${isReady || validateOnly ? '' : notReady}\n`,
   });
-  if (created || validateOnly) warnLargeInSyncMin(context, creation.configs[inSyncMinConfig], replicationFactor);
+  if (!created && !validateOnly) return;
+  warnIgnoredConfigs(context.terminal, creation.configs);
+  warnLargeInSyncMin(context, creation.configs[inSyncMinConfig], replicationFactor);
 }
 
 /** A write never needs more in-sync replicas than the replication factor, even if the config asks for more. */

@@ -104,7 +104,10 @@ export interface ConsumerOptions<Topic extends string | TypedTopic = string | Ty
    * consumer ignores `from` for the partitions in this list.
    */
   readonly positions?: readonly Position[];
-  /** If set to `end`, the consumer reads only the existing records. After that, its loops end. */
+  /**
+   * If set to `end`, a `for await` loop over the consumer ends after the last existing record. This option cannot be
+   * used with `group`.
+   */
   readonly until?: 'end';
   /**
    * Decides what happens if records were deleted or lost before the consumer read them. The consumer can fail with an

@@ -128,8 +128,8 @@ export class RecordBuffer {
   }
 
   /**
-   * Returns a cursor at the next record. If the result is undefined, the caller must also call `takeProblem`. The
-   * buffer may have skipped unreadable records, and more records may follow.
+   * Returns a cursor at the next record. The result is undefined if the buffer is empty, or if it has skipped
+   * unreadable records. The caller must call `takeProblem` to find out which of the two has happened.
    */
   takeNext(): RecordCursor | undefined {
     for (;;) {

@@ -74,7 +74,7 @@ function GroupFacts({ group }: { readonly group: Group }): JSX.Element {
         Lag: countOf(int(totalLag), 'record'),
         'Oldest unprocessed record': oldestMs === undefined ? 'unknown' : agoText(oldestMs),
         Coordinator: `broker ${int(coordinatorId)}`,
-        Assignor: protocol || assignor.replace('ASSIGNOR_', '').toLowerCase(),
+        Assignor: group.protocolType ? protocol || 'none' : assignor.replace('ASSIGNOR_', '').toLowerCase(),
       }}
     />
   );
