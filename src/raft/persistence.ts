@@ -158,15 +158,10 @@ export class RaftPersistence {
       sequence,
       last: this.#sequence,
     }));
-    assert(
-      this.#termAt(done.end.index) === done.end.term,
-      'the last entry of a completed write must still be in the log',
-      () => ({
-        end: done.end,
-      }),
-    );
-    assert(done.end.index >= this.#durableIndex, 'the durable index must never decrease', () => ({ end: done.end }));
-    this.#durableIndex = done.end.index;
+    const { end } = done;
+    assert(this.#termAt(end.index) === end.term, 'a completed write must still be in the log', () => ({ end }));
+    assert(end.index >= this.#durableIndex, 'the durable index must never decrease', () => ({ end }));
+    this.#durableIndex = end.index;
     this.#durableHardState = done.hardState;
     this.#inFlight = undefined;
     return done.snapshot;

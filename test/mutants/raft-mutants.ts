@@ -205,11 +205,10 @@ export const raftMutants: readonly Mutant[] = [
     id: 'X21',
     bug: 'the end of a write marks entries as durable that have replaced the written ones',
     file: 'src/raft/persistence.ts',
-    find: `    assert(this.#termAt(done.end.index) === done.end.term, 'the last entry of a completed write must still be in the log', () => ({
-      end: done.end,
-    }));
-    assert(done.end.index >= this.#durableIndex, 'the durable index must never decrease', () => ({ end: done.end }));
-    this.#durableIndex = done.end.index;`,
+    find: `    const { end } = done;
+    assert(this.#termAt(end.index) === end.term, 'a completed write must still be in the log', () => ({ end }));
+    assert(end.index >= this.#durableIndex, 'the durable index must never decrease', () => ({ end }));
+    this.#durableIndex = end.index;`,
     replace: '    this.#durableIndex = this.#log.lastIndex;',
     tests,
     breaks: /R7: (?:acknowledged|committed) entries/,

@@ -200,9 +200,9 @@ test('a call ends at the deadline of the client', async () => {
 });
 
 test.each([
-  ['another origin', 403, 'page of', { origin: 'http://evil.example' }],
-  ['another port of this machine', 403, 'page of', { origin: 'http://127.0.0.1:1' }],
-  ['a page without an origin', 403, 'page of', { origin: 'null' }],
+  ['another origin', 403, 'from a web page at', { origin: 'http://evil.example' }],
+  ['another port of this machine', 403, 'from a web page at', { origin: 'http://127.0.0.1:1' }],
+  ['a page without an origin', 403, 'from a web page at', { origin: 'null' }],
   ['a name that an attacker has directed to this node', 403, 'does not have the host name', { host: 'evil.example' }],
   ['a form of a web page', 415, 'application/json', { 'content-type': 'text/plain' }],
   ['a compressed request', 415, 'compress', { 'content-encoding': 'gzip' }],
