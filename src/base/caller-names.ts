@@ -28,7 +28,10 @@ const callerNames: Readonly<Record<string, CallerNames>> = {
     library: 'name the topics in the option partitions',
   },
   'set if_not_exists': { command: 'use --if-not-exists', library: 'set ifNotExists' },
-  'use a lower replication factor': { command: 'set a lower --replicas', library: 'set a lower replicationFactor' },
+  'use a lower replication factor': {
+    command: 'lower the replication factor (--replicas of `topic create` and `backup restore`, or the cluster config)',
+    library: 'lower the replication factor (replicationFactor of a new topic, or the cluster config)',
+  },
   UpdateFeatures: { command: '`odradek cluster features upgrade`', library: 'cluster.setFeatureLevel()' },
 };
 

@@ -77,8 +77,7 @@ export function configsToSet(changes: readonly ConfigChange[]): ConfigsToSet {
 /** The cluster stores some Kafka configs only because Kafka tools expect to read them back. */
 export function warnIgnoredConfigs(terminal: Terminal, configs: ConfigsToSet): void {
   for (const [name, value] of Object.entries(configs))
-    if (value !== null && kafkaConfigs.has(name))
-      terminal.err(`the Kafka config ${name} is stored, but has no effect in Odradek\n`);
+    if (value !== null && kafkaConfigs.has(name)) terminal.err(`the Kafka config ${name} has no effect in Odradek\n`);
 }
 
 /** Reads the broker ids of the replicas of a partition, such as `3,1,2`. The first broker is the preferred leader. */

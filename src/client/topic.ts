@@ -236,15 +236,18 @@ export interface TypedRecord<Key, Value> extends Omit<RecordToSend, 'key' | 'val
   readonly value: Value;
 }
 
+/** Every consumed record has this property, and `{ ...record }` copies it. */
+export const consumedMark: unique symbol = Symbol.for('odradek.consumed');
+
 /**
  * Throws an error if the record is not an object. A program in JavaScript can pass a string instead of a record by
- * mistake. Also rejects a copy `{ ...record }` of a consumed record, because this copy has lost the key and the headers.
+ * mistake. Also rejects a copy `{ ...record }` of a consumed record that has lost its key or its headers.
  */
 export function checkRecord(given: unknown): void {
   const isObject = typeof given === 'object' && given !== null;
-  if (isObject && (!('offset' in given) || 'key' in given)) return;
+  if (isObject && (!(consumedMark in given) || ('key' in given && 'headers' in given))) return;
   const message = isObject
-    ? 'the record has an offset but no key; { ...record } copies only the offset of a consumed record, so name the fields: { key: record.key, headers: record.headers, value }'
+    ? '{ ...record } does not copy the key and the headers of a consumed record; name the fields: { key: record.key, headers: record.headers, value }'
     : `the record is ${describeValue(given)}; use an object, such as { key: 'u1', value: 'a coat' }`;
   throw new OdradekError({ code: 'invalid-request', message });
 }

@@ -52,8 +52,8 @@ const shareMin = 0.9;
 export class MoveScheduler {
   #nextMs = 0;
   /**
-   * The brokers that could receive replicas at the last check. `#stableSinceMs` is the time at which this list last
-   * changed.
+   * The brokers that the last check found eligible for new replicas. `#stableSinceMs` is the time at which this list
+   * last changed.
    */
   #receivers: readonly BrokerId[] = [];
   #stableSinceMs = 0;

@@ -78,8 +78,8 @@ function handle(core: PartitionCore, event: PartitionEvent): void {
     case 'log-moved':
       return log.onAdvanced(event);
     case 'log-truncated':
-      // After a log failure, the driver opens the log again and creates a new core. This core therefore ignores the end
-      // of the truncation.
+      // After a log failure, the driver opens the log again and creates a new core. The old core can therefore ignore
+      // this event.
       return failure === 'log-failed' ? undefined : onTruncated(core, event);
     case 'log-start-written':
       return core.logStart.onWritten(event.logStartOffset);

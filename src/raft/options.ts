@@ -64,8 +64,8 @@ export interface RaftInitialState {
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
   /**
-   * First index of each term in the log. The first element belongs to the entry before `firstIndex`. If there is no
-   * entry before `firstIndex`, that element contains index 0 and term 0.
+   * First index of each term in the log. The list begins with the term of the entry at `firstIndex` - 1. If there is no
+   * such entry, the first element has index 0 and term 0.
    */
   readonly termStarts: readonly TermStart[];
   /** All voter sets in the log after snapshot.lastIndex, sorted by index. */

@@ -90,7 +90,7 @@ describe('topic', () => {
   test('commands say that a Kafka config has no effect', async () => {
     const cluster = await smallCluster();
     const config = ['compression.type=zstd'];
-    const note = 'the Kafka config compression.type is stored, but has no effect in Odradek\n';
+    const note = 'the Kafka config compression.type has no effect in Odradek\n';
     const options = { topic: 'carts' };
     expect((await cluster.run((context) => createTopic(context, 'carts', { config }))).stderr).toBe(note);
     expect((await cluster.run((context) => alterTopic(context, 'carts', { config }))).stderr).toBe(note);
@@ -104,7 +104,7 @@ describe('topic', () => {
   test('create with too few brokers names the option for fewer replicas', async () => {
     const cluster = await smallCluster();
     const ran = await cluster.run((context) => createTopic(context, 'carts', { replicas: '9' }));
-    expect(withCommandNames(failureOf(ran).message)).toContain('or set a lower --replicas');
+    expect(withCommandNames(failureOf(ran).message)).toContain('lower the replication factor (--replicas');
   });
 
   test('create without brokers fails with a conflict, and says what to do next', async () => {

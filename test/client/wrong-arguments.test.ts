@@ -30,8 +30,6 @@ test.each<[call: string, values: unknown[], message: string]>([
   ['send', ['orders'], 'the record is undefined; use an object'],
   ['send', ['orders', { value: { total: 7 } }], 'its value is an object; keys, values and headers must be strings'],
   ['send', ['orders', { key: 7, value: 'x' }], 'its key is 7; keys, values and headers must be strings'],
-  ['send', ['orders', { offset: 0, value: 'x' }], '{ ...record } copies only the offset of a consumed record'],
-  ['send', [withTypes, { offset: 0, value: 'x' }], '{ ...record } copies only the offset of a consumed record'],
   ['send', [withTypes, 'text'], 'the record is "text"'],
   ['sendMany', [kafkaMessage], 'the topic is an object'],
   ['sendMany', ['orders', 'text'], 'the records are "text"; use a list'],
@@ -48,6 +46,21 @@ test.each<[call: string, values: unknown[], message: string]>([
     });
     await producer.send('orders', { value: 'valid' });
   }
+});
+
+test('a producer rejects a copy of a consumed record that has lost its key or its headers', async () => {
+  const producer = client.producer();
+  // A plain object may have a field with the name offset.
+  const row = { offset: 7, value: 'old' };
+  await producer.send('source', row);
+  const record = await client.consumer({ topics: ['source'], until: 'end' }).next();
+  if (record === undefined) throw new Error('the topic has no record');
+  const copy = Object.assign({}, record as object, { value: 'new' });
+  for (const target of ['copies', withTypes] as const)
+    for (const changed of [copy, { ...copy, key: 'other' }])
+      await expect((producer.send as AnyFunction)(target, changed)).rejects.toThrow('does not copy the key');
+  await producer.send('copies', { ...copy, key: record.key, headers: record.headers });
+  await producer.send('copies', record);
 });
 
 test.each<[options: unknown, message: string]>([

@@ -737,6 +737,21 @@ describe('a topic that the client cannot describe', () => {
     expect(text).not.toContain(hidden);
   });
 
+  test('ResetOffsets ignores the offsets of a topic that was just deleted', async () => {
+    caller = admin;
+    const codecs = [createTopicRequestCodec, createTopicResponseCodec] as const;
+    await cluster.call(1, 'TopicService/CreateTopic', codecs, {
+      command: topicNamed('short-lived'),
+      requestId: undefined,
+    });
+    const offsets = ['orders', 'short-lived'].map((topic) => ({ topic, offset: 0 }));
+    expect((await callAs(admin, 'GroupService/CommitOffsets', { group: 'old', offsets })).status).toBe('ok');
+    expect((await callAs(admin, 'TopicService/DeleteTopic', { name: 'short-lived' })).status).toBe('ok');
+    await allow('read group, read topic');
+    const reset = await callAs(alice, 'GroupService/ResetOffsets', { group: 'new', likeGroup: 'old' });
+    expect(reset).toMatchObject({ status: 'ok', text: expect.stringContaining('orders') as string });
+  });
+
   test('the error of a commit does not contain the name for the id of the topic', async () => {
     await allow('read group, write transactional-id');
     const commit = { group: 'source', offsets: [{ topicId: hiddenId, offset: 1 }] };

@@ -1067,4 +1067,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/kafka/access.test.ts'],
     breaks: /does not confirm a guess/,
   },
+  {
+    id: 'SEC177',
+    bug: 'a reset checks the ACLs of a deleted topic',
+    file: 'src/api/group/reset-offsets.ts',
+    find: 'source.value.filter((place) => partitionExists(image, place))',
+    replace: 'source.value',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /a topic that was just deleted/,
+  },
 ];

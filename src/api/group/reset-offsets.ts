@@ -39,7 +39,9 @@ export async function planReset(
   if (to.type === 'offsets') return planOffsets(image, before, to.offsets);
   const source = to.type === 'like-group' ? await offsetsOf(to.group) : committed;
   if (!source.ok) return source;
-  const selected = partitions.length > 0 ? findPlaces(image, partitions) : source;
+  // A group keeps the offsets of a deleted topic until the next check for expired offsets.
+  const existing = source.value.filter((place) => partitionExists(image, place));
+  const selected = partitions.length > 0 ? findPlaces(image, partitions) : ok(existing);
   if (!selected.ok) return selected;
   if (selected.value.length === 0) return refused(noPartitionsSelected(group));
   const sourceOffsets = new Map(source.value.map((one) => [keyOf(one), one.offset]));

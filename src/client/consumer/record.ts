@@ -4,7 +4,7 @@
  */
 import { fieldAt, headersAt, type RecordCursor } from '../../record/cursor.ts';
 import type { TopicPartition } from '../topic-partition.ts';
-import type { Serde, TypedTopic } from '../topic.ts';
+import { consumedMark, type Serde, type TypedTopic } from '../topic.ts';
 
 export interface ConsumedHeader {
   readonly name: string;
@@ -35,6 +35,7 @@ const notDecoded = Symbol('not decoded');
 /** A record that a consumer has read. The fields of a record are getters, so `{ ...record }` copies only `offset`. */
 export class ConsumedRecord<Key = unknown, Value = unknown> {
   readonly offset: number;
+  readonly [consumedMark] = true;
   readonly #source: BatchSource<Key, Value>;
   readonly #startAt: number;
   readonly #valueStart: number;

@@ -266,8 +266,8 @@ export class LogSegments {
   }
 
   /**
-   * Removes the epochs that end before `base`. An epoch that crosses `base` keeps its start offset. A higher start
-   * offset could be after the recovery point, and a checkpoint omits the epochs that begin after this point.
+   * Removes the epochs that end before `base`. An epoch that crosses `base` keeps its start offset. If that offset were
+   * raised to `base`, the epoch could begin after the recovery point, and the next checkpoint would omit the epoch.
    */
   #dropEpochsBefore(base: Offset): void {
     const reaching = this.epochs.starts.findLast(({ start }) => start <= base);

@@ -117,7 +117,7 @@ interface WriteBatch {
   /** True if the log must write the header checksums together with the batches. */
   readonly hasEssential: boolean;
   readonly isAwaitedDurable: boolean;
-  /** The append calls whose last batch is in this write. */
+  /** The calls to `append()` whose last batch is in this write. */
   readonly appends: readonly PendingAppend[];
 }
 
