@@ -91,11 +91,11 @@ export class SingleController implements MetadataQuorum {
   }
 
   /** Sends a heartbeat of a broker with the latest metadata. */
-  hear(brokerId: BrokerId, isLeaving: boolean): void {
+  hear(brokerId: BrokerId, isLeaving: boolean, kafkaEndpoint?: string): void {
     const broker = this.image.brokers.get(brokerId);
     assert(broker !== undefined, 'a registered broker is heard', { brokerId });
     const { revision } = this.image;
-    const heartbeat = { brokerId, brokerEpoch: broker.brokerEpoch, revision, isLeaving };
+    const heartbeat = { brokerId, brokerEpoch: broker.brokerEpoch, revision, isLeaving, kafkaEndpoint };
     this.#step({ type: 'heartbeat', callId: this.#nextId(), heartbeat });
   }
 

@@ -196,4 +196,13 @@ export const apiMutants: readonly Mutant[] = [
     tests: ['test/api/cluster/service.test.ts'],
     breaks: /without a quorum, names the stopped voters and brokers/,
   },
+  {
+    id: 'A33',
+    bug: 'cluster health does not report a broker without a Kafka listener',
+    file: 'src/api/cluster/health-findings.ts',
+    find: 'brokers.every(({ endpoints }) => endpoints.kafka === undefined)',
+    replace: 'brokers.some(({ endpoints }) => endpoints.kafka === undefined)',
+    tests: ['test/api/cluster/service.test.ts'],
+    breaks: /names the active brokers without a Kafka listener/,
+  },
 ];

@@ -77,6 +77,7 @@ export function healthFindings(inputs: HealthInputs): readonly HealthFinding[] {
   const findings = [
     ...quorumFindings(inputs),
     ...brokerFindings(inputs),
+    ...kafkaListenerFindings(image),
     ...silentLeaderFindings(inputs),
     ...partitionFindings(image),
     ...drainFindings(image),
@@ -165,6 +166,23 @@ function brokerFindings({ quorum, image: { brokers, topics }, silentNodes }: Hea
       summary: `${lost.length} of ${of(brokers.size, 'broker')} ${problem}`,
       remedy: 'start the broker, or check that the broker can connect to the voters',
       ...about(lost.map(({ brokerId }) => `broker ${brokerId}`)),
+    },
+  ];
+}
+
+/** The function ignores fenced brokers, because the metadata gets the Kafka endpoint when a broker becomes active. */
+function kafkaListenerFindings(image: MetadataImage): HealthFinding[] {
+  const brokers = [...image.brokers.values()];
+  if (brokers.every(({ endpoints }) => endpoints.kafka === undefined)) return [];
+  const missing = brokers.filter(({ state, endpoints }) => state === 'active' && endpoints.kafka === undefined);
+  if (missing.length === 0) return [];
+  return [
+    {
+      code: 'KAFKA_LISTENER_MISSING',
+      severity: 'warning',
+      summary: `${missing.length} of ${of(brokers.length, 'broker')} ${missing.length === 1 ? 'has' : 'have'} no Kafka listener; Kafka clients cannot write or read the partitions that such a broker leads`,
+      remedy: 'restart the broker with the setting kafka.listen=HOST:PORT',
+      ...about(missing.map(({ brokerId }) => `broker ${brokerId}`)),
     },
   ];
 }

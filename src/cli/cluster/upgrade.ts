@@ -135,7 +135,7 @@ async function finishUpgrade(context: CommandContext, state: UpgradeState, step:
 }
 
 /** The problems in this list do not block the upgrade, because they do not stop a replica or a voter. */
-const harmlessProblems = ['CLOCK_SET', 'DISK_NEARLY_FULL', 'NODE_LATE'];
+const harmlessProblems = ['CLOCK_SET', 'DISK_NEARLY_FULL', 'KAFKA_LISTENER_MISSING', 'NODE_LATE'];
 
 async function fetchState(context: CommandContext, wanted: string): Promise<UpgradeState> {
   const [brokers, features, { voters, leaderId }, findings] = await Promise.all([

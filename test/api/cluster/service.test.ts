@@ -120,6 +120,19 @@ describe('cluster health', () => {
     expect((await healthOf(server)).findings).toMatchObject([{ code: 'NO_BROKERS', severity: 'notice' }]);
   });
 
+  test('names the active brokers without a Kafka listener if another broker has one', async () => {
+    const server = new AdminServer({ brokers: 3 });
+    expect(codesOf(await healthOf(server))).toEqual([]);
+    server.controller.hear(brokerId(1), false, 'b1:9092');
+    server.fence(3);
+    expect((await healthOf(server)).findings).toMatchObject([
+      { code: 'BROKER_FENCED', subjects: ['broker 3'] },
+      { code: 'KAFKA_LISTENER_MISSING', severity: 'warning', subjects: ['broker 2'] },
+    ]);
+    server.controller.hear(brokerId(2), false, 'b2:9092');
+    expect(codesOf(await healthOf(server))).toEqual(['BROKER_FENCED']);
+  });
+
   test('reports problems of the local machine', async () => {
     const server = new AdminServer({ brokers: 1 });
     const healthy = { disk: { freeBytes: 100, sizeBytes: 1000 }, eventLoopDelayMsMax: 1000, clockSetMs: -1000 };
