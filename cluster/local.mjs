@@ -223,7 +223,48 @@ async function findReasons(nodes) {
   if (dead !== undefined)
     fail(`${dead.name} has stopped; the last lines of ${dead.logFile} are:\n${lastLines(dead.logFile, 5)}`);
   const reasons = await Promise.all(nodes.map(findReason));
+  const waiting = nodes.filter(({ kind }, at) => kind === 'voter' && reasons[at] !== undefined);
+  const ready = nodes.find((each) => each.kind === 'voter' && !waiting.includes(each));
+  if (waiting.length > 0 && ready !== undefined) await checkDirectoryIds(waiting, ready);
   return nodes.flatMap(({ name }, at) => (reasons[at] === undefined ? [] : [`${name}: ${reasons[at]}`]));
+}
+
+/**
+ * Ends the script with an error if the quorum has stored another directory id for one of `voters`. Such a voter never
+ * becomes ready. The function asks the voter `ready` for the stored ids.
+ */
+async function checkDirectoryIds(voters, ready) {
+  const storedVoters = await fetchVoters(ready.api);
+  for (const { id, name, api, peer, folder } of voters) {
+    const stored = storedVoters.find(({ nodeId }) => nodeId === id)?.directoryId;
+    const actual = readDirectoryId(folder);
+    if (stored === undefined || actual === undefined || stored === actual) continue;
+    fail(`${name} is running, but does not vote, because ${shownPath(folder)}/ was deleted or replaced and has a new directory id.
+Remove the old voter from the quorum, and add the voter with its new directory id:
+  npx odradek -b ${ready.api} quorum remove ${id} --directory ${stored}
+  npx odradek -b ${ready.api} quorum add ${id} --directory ${actual} --peer ${peer} --api ${api}`);
+  }
+}
+
+/** Returns the voters of the quorum, or an empty list if the node does not answer. */
+async function fetchVoters(api) {
+  try {
+    const response = await fetch(pageUrl(api, 'odradek.v1.QuorumService/GetQuorum'), {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: '{}',
+      signal: AbortSignal.timeout(pageMsMax),
+    });
+    return (await response.json()).voters ?? [];
+  } catch {
+    return [];
+  }
+}
+
+/** Returns undefined if the voter has not created its data folder yet. */
+function readDirectoryId(folder) {
+  const file = join(folder, 'quorum/meta');
+  return existsSync(file) ? /^directory (\w+)$/m.exec(readFileSync(file, 'utf8'))?.[1] : undefined;
 }
 
 /** Returns the reason why a node is not ready, or undefined if it is ready. A ready voter knows a leader. */

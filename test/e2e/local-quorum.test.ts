@@ -1,7 +1,7 @@
 /**
  * Runs cluster/local.mjs like `make quorum` and `make up`, with real processes, real disks and kill -9.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { root } from './built-program.ts';
@@ -134,6 +134,20 @@ test('a quorum of another size is rejected on the same data', async () => {
   const { exitCode, stderr } = await local('quorum', '1');
   expect(exitCode).toBe(1);
   expect(stderr).toContain('contains a quorum of 3');
+});
+
+test('a voter whose data folder was deleted is reported with the commands that repair the quorum', async () => {
+  process.kill(Number(readFileSync(join(data, 'voter-3.pid'), 'utf8')), 'SIGKILL');
+  await expect.poll(async () => (await local('status')).stdout, { timeout: 20_000 }).toMatch(/^voter 3 +down /m);
+  rmSync(join(data, 'voter-3'), { recursive: true });
+  const { exitCode, stderr } = await local('quorum');
+  expect(exitCode).toBe(1);
+  expect(stderr).toContain('voter 3 is running, but does not vote');
+
+  const [remove = [], add = []] = [...stderr.matchAll(/^ {2}npx odradek (.+)$/gm)].map(([, line]) => line?.split(' '));
+  expect(await bench.run([...remove, '--yes'])).toMatchObject({ exitCode: 0 });
+  expect(await bench.run(add)).toMatchObject({ exitCode: 0 });
+  expect(await local('quorum')).toMatchObject({ exitCode: 0, stderr: '' });
 });
 
 test('a stop leaves the data and no process', async () => {

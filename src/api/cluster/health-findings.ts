@@ -118,7 +118,10 @@ function quorumFindings({ quorum: { leaderId, voters }, silentNodes }: HealthInp
       code: 'VOTER_SILENT',
       severity: 'warning',
       summary: `${silent.length} of ${of(voters.length, 'voter')} ${doNotRespond(silent.length)}`,
-      remedy: 'start the voter, or check that the leader can connect to the peer endpoint of the voter',
+      remedy:
+        'start the voter, or check that the leader can connect to the peer endpoint of the voter. If the data folder ' +
+        'of the voter was deleted or replaced, run odradek quorum remove, and then odradek quorum add with the new ' +
+        'directory id from the log messages of the voter',
       ...aboutSilent,
     });
   if (voters.length > 0 && voters.length < 3)

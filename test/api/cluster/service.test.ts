@@ -113,6 +113,7 @@ describe('cluster health', () => {
     expect(find('PARTITION_UNDER_MIN_ISR')).toMatchObject({ subjects: { length: 10 }, subjectCount: 12 });
     expect(find('BROKER_FENCED')).toMatchObject({ subjects: ['broker 2', 'broker 3'] });
     expect(find('VOTER_SILENT')).toMatchObject({ subjects: ['voter 2'] });
+    expect(find('VOTER_SILENT')?.remedy).toContain('odradek quorum remove');
   });
 
   test('reports a cluster without brokers, as severe only when it has topics', async () => {
