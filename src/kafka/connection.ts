@@ -37,6 +37,7 @@ import {
 } from './handler.ts';
 import { ConnectionLogin } from './login.ts';
 import { produceApi } from './messages/data.ts';
+import { bareTokenApi, bareTokenHeader } from './security-handlers.ts';
 
 /**
  * Maximum number of requests without a response on one connection. Flow control also limits the total size of these
@@ -178,10 +179,11 @@ class KafkaConnection implements StreamHandlers, OpenStream {
     if (this.#isAnonymous) this.#requestsBeforeLogin += 1;
     if (this.#requestsBeforeLogin > loginRequestsMax)
       return this.#failRequest('login', `the client has not logged in after ${loginRequestsMax} requests`);
-    const start = readRequestStart(ownedMessage);
+    const { expectsBareToken } = this.#login;
+    const start = expectsBareToken ? bareTokenHeader : readRequestStart(ownedMessage);
     if (start === undefined)
       return this.#failRequest('header', `a request of ${ownedMessage.length} bytes has no header`);
-    const served = servedApis.get(start.apiKey);
+    const served = expectsBareToken ? bareTokenApi : servedApis.get(start.apiKey);
     if (served === undefined) return this.#failRequest('api', `the API with the key ${start.apiKey} is not supported`);
     const request: OpenRequest = {
       served,

@@ -44,6 +44,7 @@ export class ConnectionLogin {
   /** The user of the first login with SASL. */
   #user: string | undefined;
   #mechanism: typeof plain | typeof oauthBearer | ScramExchange | undefined;
+  #handshakeVersion: number | undefined;
   #endSession: () => void = () => {};
   #isClosed = false;
 
@@ -63,12 +64,18 @@ export class ConnectionLogin {
     return logins.acceptsTokens ? [...passwordMechanisms, oauthBearer] : passwordMechanisms;
   }
 
+  /** After version 0 of SaslHandshake, each frame is a SASL token without a Kafka header, until the login ends. */
+  get expectsBareToken(): boolean {
+    return this.#handshakeVersion === 0 && this.#mechanism !== undefined;
+  }
+
   /** Selects the SASL mechanism of the login. Returns false if the client cannot use this mechanism. */
-  choose(mechanism: string): boolean {
+  choose(mechanism: string, handshakeVersion: number): boolean {
     const { logins } = this.#options;
     if (logins === undefined || !this.mechanisms.includes(mechanism)) return false;
     const isComplete = mechanism === plain || mechanism === oauthBearer;
     this.#mechanism = isComplete ? mechanism : logins.passwords.beginScram(mechanism as ScramMechanism);
+    this.#handshakeVersion = handshakeVersion;
     return true;
   }
 

@@ -358,20 +358,31 @@ function lifetimeMsOf(login: Login | undefined): number {
   return Math.max(1, Math.min(lifetimeMsMax, Math.floor(login.remainingMs())));
 }
 
+/** A bare SASL token has no header. For access checks, limits and metrics, it is a SaslAuthenticate request. */
+export const bareTokenHeader = { apiKey: saslAuthenticateApi.key, version: 0, correlationId: 0, clientId: null };
+
+/** The response to a bare token cannot contain an error code, so a failed login only closes the connection. */
+export const bareTokenApi: ServedApi = {
+  api: saslAuthenticateApi,
+  versions: saslAuthenticateApi.versions,
+  isConcurrent: false,
+  async respond(ownedFrame, callOf) {
+    const { login, throttle } = callOf(bareTokenHeader);
+    const reply = await login.continue(ownedFrame);
+    if (!reply.ok) return { type: 'close' };
+    const throttleMs = Math.ceil(throttle?.delayMs ?? 0);
+    return { type: 'response', ownedParts: [Buffer.from(reply.value.message)], throttleMs };
+  },
+};
+
 /** On a listener without TLS, the response to ApiVersions does not contain these APIs. */
 export const loginApis: readonly ServedApi[] = [
   handle(describeClientQuotasApi, describeQuotas, { needsController: true }),
   handle(alterClientQuotasApi, alterQuotas, { needsController: true }),
-  // If a client uses version 0 of SaslHandshake, its next login messages have no Kafka header. The broker expects a
-  // header in every message, so it supports only version 1.
-  handle(
-    saslHandshakeApi,
-    async ({ login }, { mechanism }) => ({
-      errorCode: login.choose(mechanism) ? kafkaErrors.none : securityErrors.unsupportedSaslMechanism,
-      mechanisms: login.mechanisms,
-    }),
-    { versions: [1, 1] },
-  ),
+  handle(saslHandshakeApi, async ({ login, version }, { mechanism }) => ({
+    errorCode: login.choose(mechanism, version) ? kafkaErrors.none : securityErrors.unsupportedSaslMechanism,
+    mechanisms: login.mechanisms,
+  })),
   handle(saslAuthenticateApi, async ({ login }, { authBytes }) => {
     const reply = await login.continue(authBytes);
     if (reply.ok)

@@ -17,7 +17,7 @@ import { acceptKafka } from '../../src/kafka/connection.ts';
 import type { KafkaContext } from '../../src/kafka/handler.ts';
 import { fetchApi, initProducerIdApi, produceApi } from '../../src/kafka/messages/data.ts';
 import { findCoordinatorApi } from '../../src/kafka/messages/groups.ts';
-import { metadataApi } from '../../src/kafka/messages/metadata.ts';
+import { apiVersionsApi, metadataApi } from '../../src/kafka/messages/metadata.ts';
 import { createAclsApi, saslAuthenticateApi, saslHandshakeApi } from '../../src/kafka/messages/security.ts';
 import type { Api, Field, Fields } from '../../src/kafka/schema.ts';
 import type { Acl, Quota } from '../../src/metadata/access.ts';
@@ -339,6 +339,16 @@ async function authenticate(client: CallerStream, message: string): Promise<{ er
   return { errorCode, text: Buffer.from(authBytes).toString() };
 }
 
+/** Sends a SASL token without a Kafka header. If the connection ends without a response, the error code is -1. */
+async function sendBareToken(client: CallerStream, token: string): Promise<{ errorCode: number; text: string }> {
+  const before = client.messages.length;
+  client.stream.send([Buffer.from(token)]);
+  await cluster.run(3_000, () => client.messages.length > before || client.status !== undefined);
+  const frame = client.messages[before];
+  if (frame === undefined) expect(client.status).toBeDefined();
+  return { errorCode: frame === undefined ? -1 : 0, text: Buffer.from(frame ?? []).toString() };
+}
+
 /** Logs in as RFC 5802 describes. Returns the error code, and whether the broker has proved that it knows the password. */
 async function scram(client: CallerStream, mechanism: string, user: string, password: string) {
   const finish = await beginScram(client, { mechanism, user, password });
@@ -346,12 +356,13 @@ async function scram(client: CallerStream, mechanism: string, user: string, pass
 }
 
 /** Sends the first message of a SCRAM login, and returns a function that sends the second message. */
-async function beginScram(client: CallerStream, login: Record<'mechanism' | 'user' | 'password', string>) {
+async function beginScram(client: CallerStream, login: Record<'mechanism' | 'user' | 'password', string>, version = 1) {
+  const sendToken = version === 0 ? sendBareToken : authenticate;
   const { mechanism, user, password } = login;
   const [hash, length] = mechanism === 'SCRAM-SHA-256' ? (['sha256', 32] as const) : (['sha512', 64] as const);
-  await send(client, saslHandshakeApi, 1, { mechanism });
+  await send(client, saslHandshakeApi, version, { mechanism });
   const bare = `n=${user},r=abc`;
-  const first = await authenticate(client, `n,,${bare}`);
+  const first = await sendToken(client, `n,,${bare}`);
   const [, nonce = '', salt = '', iterations = ''] = /^r=(.+),s=(.+),i=(\d+)$/.exec(first.text) ?? [];
   const salted = pbkdf2Sync(password, Buffer.from(salt, 'base64'), Number(iterations), length, hash);
   const hmac = (key: Uint8Array, text: string) => createHmac(hash, key).update(text).digest();
@@ -360,7 +371,7 @@ async function beginScram(client: CallerStream, login: Record<'mechanism' | 'use
   const signature = hmac(createHash(hash).update(clientKey).digest(), messages);
   const proof = Buffer.from(clientKey.map((byte, at) => byte ^ (signature[at] ?? 0))).toString('base64');
   return async () => {
-    const { errorCode, text } = await authenticate(client, `c=biws,r=${nonce},p=${proof}`);
+    const { errorCode, text } = await sendToken(client, `c=biws,r=${nonce},p=${proof}`);
     const isProved = text === `v=${hmac(hmac(salted, 'Server Key'), messages).toString('base64')}`;
     return { errorCode, isProved };
   };
@@ -433,6 +444,69 @@ test('a client that has sent many wrong passwords must wait, but the clients of 
   expect(await login('frank', 'correct horse')).toBe(0);
   await cluster.run(5_000);
   expect(await login('erin', 'correct horse')).toBe(0);
+});
+
+describe('version 0 of SaslHandshake', () => {
+  beforeAll(() => setPassword('heidi', 'correct horse'));
+  const token = '\0heidi\0correct horse';
+
+  async function beginPlain(): Promise<CallerStream> {
+    const client = connectAs(anonymous);
+    expect(await send(client, saslHandshakeApi, 0, { mechanism: 'PLAIN' })).toMatchObject({ errorCode: 0 });
+    return client;
+  }
+
+  test('is in the response to ApiVersions, because librdkafka does not log in without it', async () => {
+    const { apiKeys } = await ask<{ apiKeys: object[] }>(anonymous, apiVersionsApi.name, 0, {});
+    expect(apiKeys).toContainEqual({ apiKey: saslHandshakeApi.key, minVersion: 0, maxVersion: 1 });
+  });
+
+  test('a client logs in with a bare PLAIN token, and then sends requests with headers', async () => {
+    const client = await beginPlain();
+    expect(await sendBareToken(client, token)).toEqual({ errorCode: 0, text: '' });
+    expect(await send(client, metadataApi, 9, allTopics)).toMatchObject({ errorCode: 0 });
+  });
+
+  test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'])('a client logs in with bare %s tokens', async (mechanism) => {
+    const client = connectAs(anonymous);
+    const finish = await beginScram(client, { mechanism, user: 'heidi', password: 'correct horse' }, 0);
+    expect(await finish()).toEqual({ errorCode: 0, isProved: true });
+    expect(await send(client, metadataApi, 9, allTopics)).toMatchObject({ errorCode: 0 });
+  });
+
+  test.each([
+    ['a wrong password', Buffer.from('\0heidi\0wrong horse')],
+    ['an empty token', Buffer.alloc(0)],
+    ['a token above the size limit', Buffer.from(`${token}\0`.padEnd(16_385))],
+    ['a request', Buffer.concat(encodeRequest(metadataApi, { version: 9, correlationId: 1, clientId: '' }, allTopics))],
+  ])('after %s, the connection ends without a response, and the next token is ignored', async (_, frame) => {
+    const client = await beginPlain();
+    client.stream.send([frame]);
+    expect(await sendBareToken(client, token)).toEqual({ errorCode: -1, text: '' });
+  });
+
+  test('a client cannot send a bare token after an unsupported mechanism', async () => {
+    const client = connectAs(anonymous);
+    expect(await send(client, saslHandshakeApi, 0, { mechanism: 'GSSAPI' })).toMatchObject({ errorCode: 33 });
+    expect((await sendBareToken(client, token)).errorCode).toBe(-1);
+  });
+
+  test('bare tokens count toward the limit of requests before the login', async () => {
+    const client = connectAs(anonymous);
+    for (let count = 0; count < 15; count += 1) await send(client, apiVersionsApi, 0, {});
+    expect(await send(client, saslHandshakeApi, 0, { mechanism: 'PLAIN' })).toMatchObject({ errorCode: 0 });
+    expect((await sendBareToken(client, token)).errorCode).toBe(-1);
+  });
+
+  test('wrong passwords in bare tokens count toward the same limit as with version 1', async () => {
+    await setPassword('ivan', 'correct horse');
+    const login = { mechanism: 'SCRAM-SHA-256', user: 'ivan' };
+    for (let guess = 0; guess < 40; guess += 1) {
+      const finish = await beginScram(connectAs(anonymous), { ...login, password: `guess ${guess}` }, 0);
+      expect((await finish()).errorCode).toBe(-1);
+    }
+    expect((await scram(connectAs(anonymous), login.mechanism, 'ivan', 'correct horse')).errorCode).toBe(58);
+  });
 });
 
 async function setQuota(quota: Partial<Quota> & Pick<Quota, 'user'>): Promise<void> {

@@ -43,7 +43,7 @@ beforeEach(() => {
 });
 
 async function logIn(message: string): Promise<number | string | undefined> {
-  expect(login.choose('OAUTHBEARER')).toBe(true);
+  expect(login.choose('OAUTHBEARER', 1)).toBe(true);
   const reply = await login.continue(Buffer.from(message));
   return reply.ok ? reply.value.login?.remainingMs?.() : reply.problem;
 }
@@ -74,9 +74,9 @@ test('a login of a closed connection opens no session', async () => {
 });
 
 test('a node without metadata does not report a wrong password, so that the client tries another broker', async () => {
-  expect(login.choose('PLAIN')).toBe(true);
+  expect(login.choose('PLAIN', 1)).toBe(true);
   expect(await login.continue(Buffer.from('\0alice\0correct horse'))).toEqual(refused(undefined));
-  expect(login.choose('SCRAM-SHA-256')).toBe(true);
+  expect(login.choose('SCRAM-SHA-256', 1)).toBe(true);
   const begun = await login.continue(Buffer.from('n,,n=alice,r=abc'));
   const nonce = /r=([^,]+)/.exec(begun.ok ? begun.value.message : '')?.[1];
   const proof = Buffer.alloc(32).toString('base64');

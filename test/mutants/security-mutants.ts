@@ -726,6 +726,15 @@ export const securityMutants: readonly Mutant[] = [
     breaks: /sends many requests without a login/,
   },
   {
+    id: 'SEC190',
+    bug: 'after a login with version 0 of SaslHandshake, the broker reads requests as SASL tokens',
+    file: 'src/kafka/login.ts',
+    find: ' === 0 && this.#mechanism !== undefined;',
+    replace: ' === 0;',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /logs in with a bare PLAIN token/,
+  },
+  {
     id: 'SEC116',
     bug: 'the listener stores large incomplete frames of clients that have not logged in',
     file: 'src/adapters/frame-listener.ts',
