@@ -367,11 +367,12 @@ async function beginScram(client: CallerStream, login: Record<'mechanism' | 'use
   const salted = pbkdf2Sync(password, Buffer.from(salt, 'base64'), Number(iterations), length, hash);
   const hmac = (key: Uint8Array, text: string) => createHmac(hash, key).update(text).digest();
   const clientKey = hmac(salted, 'Client Key');
-  const messages = `${bare},${first.text},c=biws,r=${nonce}`;
-  const signature = hmac(createHash(hash).update(clientKey).digest(), messages);
-  const proof = Buffer.from(clientKey.map((byte, at) => byte ^ (signature[at] ?? 0))).toString('base64');
-  return async () => {
-    const { errorCode, text } = await sendToken(client, `c=biws,r=${nonce},p=${proof}`);
+  return async (changeNonce = (received: string) => received) => {
+    const prefix = `c=biws,r=${changeNonce(nonce)}`;
+    const messages = `${bare},${first.text},${prefix}`;
+    const signature = hmac(createHash(hash).update(clientKey).digest(), messages);
+    const proof = Buffer.from(clientKey.map((byte, at) => byte ^ (signature[at] ?? 0))).toString('base64');
+    const { errorCode, text } = await sendToken(client, `${prefix},p=${proof}`);
     const isProved = text === `v=${hmac(hmac(salted, 'Server Key'), messages).toString('base64')}`;
     return { errorCode, isProved };
   };
@@ -402,6 +403,18 @@ test.each(['SCRAM-SHA-256', 'SCRAM-SHA-512'])(
     }
   },
 );
+
+test('a SCRAM client can repeat its own nonce as librdkafka does, but cannot change the nonce in another way', async () => {
+  await setPassword('judy', 'correct horse');
+  const login = async (changeNonce: (received: string) => string, password = 'correct horse') => {
+    const finish = await beginScram(connectAs(anonymous), { mechanism: 'SCRAM-SHA-256', user: 'judy', password });
+    return finish(changeNonce);
+  };
+  expect(await login((nonce) => `abc${nonce}`)).toEqual({ errorCode: 0, isProved: true });
+  expect((await login((nonce) => `abc${nonce}`, 'wrong horse')).errorCode).toBe(58);
+  for (const changeNonce of [(nonce: string) => `xyz${nonce}`, (nonce: string) => `${nonce}abc`, () => 'abcabc'])
+    expect((await login(changeNonce)).errorCode).toBe(58);
+});
 
 test('a SCRAM login fails if the password has changed since its first message', async () => {
   await setPassword('grace', 'correct horse');

@@ -735,6 +735,15 @@ export const securityMutants: readonly Mutant[] = [
     breaks: /logs in with a bare PLAIN token/,
   },
   {
+    id: 'SEC191',
+    bug: 'the last SCRAM message can contain any nonce',
+    file: 'src/api/security/scram.ts',
+    find: ' || !expected.prefixes.includes(prefix)',
+    replace: '',
+    tests: ['test/kafka/access.test.ts'],
+    breaks: /cannot change the nonce in another way/,
+  },
+  {
     id: 'SEC116',
     bug: 'the listener stores large incomplete frames of clients that have not logged in',
     file: 'src/adapters/frame-listener.ts',

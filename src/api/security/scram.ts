@@ -100,7 +100,9 @@ interface ScramExchangeOptions {
 /** One login. The client sends two messages. */
 export class ScramExchange {
   readonly #options: ScramExchangeOptions;
-  #expected: { readonly credential: ScramCredential; readonly prefix: string; readonly messages: string } | undefined;
+  #expected:
+    | { readonly credential: ScramCredential; readonly prefixes: readonly string[]; readonly messages: string }
+    | undefined;
 
   constructor(options: ScramExchangeOptions) {
     this.#options = options;
@@ -128,18 +130,22 @@ export class ScramExchange {
     const fullNonce = `${nonce}${Buffer.from(functions.secretBytes(nonceBytes)).toString('base64')}`;
     const salt = Buffer.from(credential.salt).toString('base64');
     const reply = `r=${fullNonce},s=${salt},i=${credential.iterations}`;
-    const prefix = `c=${Buffer.from(header).toString('base64')},r=${fullNonce}`;
-    this.#expected = { credential, prefix, messages: `${bare},${reply},${prefix}` };
+    // Before release 2.6.1, librdkafka repeats its own nonce before the full nonce. Both forms contain the random nonce
+    // of the server, so an attacker cannot replay a login.
+    const binding = Buffer.from(header).toString('base64');
+    const prefixes = [`c=${binding},r=${fullNonce}`, `c=${binding},r=${nonce}${fullNonce}`];
+    this.#expected = { credential, prefixes, messages: `${bare},${reply}` };
     return reply;
   }
 
   /** Handles the second message of the client. Returns undefined if the password is wrong. */
   finish(message: string): ScramLogin | undefined {
     const expected = this.#expected;
-    const [, prefix, written = ''] = /^(.*),p=([^,]+)$/.exec(message) ?? [];
-    if (expected === undefined || prefix !== expected.prefix) return undefined;
+    const [, prefix = '', written = ''] = /^(.*),p=([^,]+)$/.exec(message) ?? [];
+    if (expected === undefined || !expected.prefixes.includes(prefix)) return undefined;
     const { functions, mechanism } = this.#options;
-    const { credential, messages } = expected;
+    const { credential } = expected;
+    const messages = `${expected.messages},${prefix}`;
     const sign = (key: Uint8Array): Uint8Array => functions.authenticate(hashes[mechanism], key, Buffer.from(messages));
     const signature = sign(credential.storedKey);
     const proof = Buffer.from(written, 'base64');
