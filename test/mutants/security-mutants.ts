@@ -1094,4 +1094,13 @@ export const securityMutants: readonly Mutant[] = [
     tests: ['test/kafka/access.test.ts'],
     breaks: /a topic that was just deleted/,
   },
+  {
+    id: 'SEC178',
+    bug: 'a stream without credentials gets the status 200, so a browser never sends its password',
+    file: 'src/adapters/http/json-api.ts',
+    find: 'if (!this.#method.isUnary && !asksForCredentials) {',
+    replace: 'if (!this.#method.isUnary) {',
+    tests: ['test/adapters/http/json-api.test.ts'],
+    breaks: /a stream without credentials gets the status 401/,
+  },
 ];

@@ -69,7 +69,7 @@ interface JsonMethod {
   readonly isReadOnly: boolean;
 }
 
-/** HTTP status of a unary call that failed. A stream has the HTTP status 200, and its last message contains the error. */
+/** HTTP status of a call that failed. Most errors of a stream are in its last message, after the HTTP status 200. */
 const httpStatuses: Readonly<Record<Exclude<StatusName, 'ok'>, number>> = {
   cancelled: 499,
   unknown: 500,
@@ -378,7 +378,10 @@ class JsonStream implements AcceptedStream, Closable {
     clearTimeout(this.#timer);
     const { response } = this.#call;
     this.#timer = setTimeout(() => response.destroy(), closeFlushMsMax).unref();
-    if (!this.#method.isUnary) {
+    // A browser sends its credentials to a new path only after the status 401. A stream therefore also gets this status,
+    // although the Connect protocol specifies 200. Connect clients convert 401 to the code `unauthenticated`.
+    const asksForCredentials = status.name === 'unauthenticated' && !response.headersSent;
+    if (!this.#method.isUnary && !asksForCredentials) {
       this.#writeHead();
       response.end(enveloped(endOfStreamFlag, this.#api.endOf(status)));
       return;
@@ -389,7 +392,7 @@ class JsonStream implements AcceptedStream, Closable {
     sendBody(response, {
       httpStatus: isOk ? 200 : httpStatuses[status.name],
       // With this header, a browser asks its user for a name and a password.
-      headers: status.name === 'unauthenticated' ? { 'www-authenticate': 'Basic realm="Odradek"' } : {},
+      headers: asksForCredentials ? { 'www-authenticate': 'Basic realm="Odradek"' } : {},
       type: isOk ? this.#contentType : jsonType,
       body,
     });

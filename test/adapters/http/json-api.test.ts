@@ -156,6 +156,25 @@ function page(text: string): Uint8Array {
   return readResponseCodec.encode({ records: [record as never], unreadable: [] });
 }
 
+test('a stream without credentials gets the status 401, so that a browser repeats it with credentials', async () => {
+  onRead = (stream) => stream.close(statusOf('unauthenticated', 'log in'));
+  const { httpStatus, headers, body } = await client.send(read, envelope({}), {
+    'content-type': 'application/connect+json',
+  });
+  expect(httpStatus).toBe(401);
+  expect(headers['www-authenticate']).toMatch(/^Basic /);
+  expect(JSON.parse(body.toString())).toEqual({ code: 'unauthenticated', message: 'log in' });
+});
+
+test('a stream whose credentials become invalid after its first message ends with the error', async () => {
+  onRead = (stream) => {
+    stream.send([page('one')]);
+    stream.close(statusOf('unauthenticated', 'log in'));
+  };
+  const [, last] = await client.stream(read, {});
+  expect(last).toEqual({ flags: 2, json: { error: { code: 'unauthenticated', message: 'log in' } } });
+});
+
 test('a stream ends with a message that contains the error', async () => {
   onRead = (stream) => {
     stream.send([page('one')]);
