@@ -14,6 +14,10 @@ export class ApiError extends Error {
   }
 }
 
+export function isPermissionDenied(error: Error | undefined): error is ApiError {
+  return error instanceof ApiError && error.code === 'permission_denied';
+}
+
 const responseMsMax = 20_000;
 
 /**

@@ -3,6 +3,7 @@
  */
 import { createContext } from 'preact';
 import { useCallback, useContext, useEffect, useRef, useState } from 'preact/hooks';
+import { isPermissionDenied } from './api.ts';
 import type { Health } from './api-types.ts';
 import { addressOf, parseAddress, type PageAddress } from './location.ts';
 
@@ -29,6 +30,15 @@ export function useConsole(): ConsoleState {
 /** Returns the ids of the nodes that do not respond. */
 export function useSilentNodes(): readonly number[] {
   return useConsole().health.value?.silentNodeIds ?? [];
+}
+
+/** Interval between two requests for metadata if the page does not know when the metadata changes. */
+export const withoutRevisionMs = 10_000;
+
+/** Returns undefined before the first health response, and if the user has no permission for the health request. */
+export function useMetadataRevision(): string | undefined {
+  const { value, error } = useConsole().health;
+  return isPermissionDenied(error) ? undefined : value?.metadataRevision;
 }
 
 /** `history.replaceState` causes no event, so `setQuery` sends this event. */

@@ -3,7 +3,7 @@
  */
 import { render, type JSX } from 'preact';
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
-import { callDelayed } from './api.ts';
+import { callDelayed, isPermissionDenied } from './api.ts';
 import type { Health } from './api-types.ts';
 import { int } from './connect.ts';
 import { countOf } from './format.ts';
@@ -55,6 +55,8 @@ function App(): JSX.Element {
     return loaded;
   };
   const health = useLoaded(loadHealth, { key: 'health', reloadOn: `${options.isDelayed}`, ...options });
+  const isHealthDenied = isPermissionDenied(health.error);
+  const isOutdated = health.error !== undefined && !isHealthDenied;
   const [notice, setNotice] = useState({ text: '', isError: false });
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
   const notify = useCallback((text: string, kind?: 'error') => {
@@ -88,10 +90,10 @@ function App(): JSX.Element {
         >
           Go to… <kbd>Ctrl K</kbd>
         </button>
-        <HealthLink health={health} />
+        {!isHealthDenied && <HealthLink health={health} />}
       </header>
-      <main id="main" class={health.error === undefined ? '' : 'outdated'} tabIndex={-1}>
-        {health.error !== undefined && (
+      <main id="main" class={isOutdated ? 'outdated' : ''} tabIndex={-1}>
+        {isOutdated && (
           <p class="message warning">The data on this page may be old, because the last request to the node failed.</p>
         )}
         {readOnlyReason !== undefined && <p class="message">Read-only: {readOnlyReason}.</p>}

@@ -3,7 +3,7 @@
  */
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
-import { chromium, type Browser, type Locator, type Page } from 'playwright-core';
+import { chromium, type Browser, type HTTPCredentials, type Locator, type Page } from 'playwright-core';
 
 /** The types of Playwright use these types of browsers, which the compiler does not know in programs for Node.js. */
 declare global {
@@ -74,9 +74,13 @@ export class ConsoleTab {
     });
   }
 
-  /** `address` is the URL of the console without the part after `#`. */
-  static async open(browser: Browser, address: string): Promise<ConsoleTab> {
+  /**
+   * `address` is the URL of the console without the part after `#`. The browser sends `login` only after the node has
+   * asked for credentials, and then accepts the certificate of the node without knowing its CA.
+   */
+  static async open(browser: Browser, address: string, login?: HTTPCredentials): Promise<ConsoleTab> {
     const context = await browser.newContext({
+      ...(login !== undefined && { httpCredentials: login, ignoreHTTPSErrors: true }),
       viewport: { width: 1280, height: 800 },
       acceptDownloads: true,
       permissions: ['clipboard-read', 'clipboard-write'],

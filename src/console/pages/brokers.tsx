@@ -8,7 +8,7 @@ import type { Broker, BrokerPage, LogDirs } from '../api-types.ts';
 import { Badge, DialogButton, FormDialog, InputField, LoadedPart, PageTitle, SelectField } from '../components.tsx';
 import { int } from '../connect.ts';
 import { countOf, formatBytes, formatCount } from '../format.ts';
-import { useConsole, useLoaded, useSilentNodes, type Loaded } from '../hooks.ts';
+import { useLoaded, useMetadataRevision, useSilentNodes, withoutRevisionMs, type Loaded } from '../hooks.ts';
 import { addressOf } from '../location.ts';
 import { Table, type Column } from '../table.tsx';
 
@@ -81,8 +81,9 @@ export function BrokersPage(): JSX.Element {
   const load = (signal: AbortSignal): Promise<BrokerPage> =>
     call('ClusterService/ListBrokers', { ...local, pageSize: 1000 }, signal);
   // The list contains only metadata, so it changes only with the revision of the metadata.
-  const revision = useConsole().health.value?.metadataRevision ?? '';
-  const brokers = useLoaded(load, { key: 'brokers', everyMs: 60_000 });
+  const revision = useMetadataRevision();
+  const everyMs = revision === undefined ? withoutRevisionMs : 60_000;
+  const brokers = useLoaded(load, { key: 'brokers', everyMs });
   // This code does not use `reloadOn`, which cancels the running request. If the metadata changed often, every request
   // could be cancelled.
   useEffect(brokers.reload, [revision]);

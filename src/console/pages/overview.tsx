@@ -3,14 +3,14 @@
  */
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
-import { call, local } from '../api.ts';
+import { call, isPermissionDenied, local } from '../api.ts';
 import type { BrokerPage, Cluster, Health, HealthFinding, LogDirs, Quorum } from '../api-types.ts';
 import { Chart, useSamples } from '../chart.tsx';
 import { Badge, Facts, LoadedPart, PageTitle } from '../components.tsx';
 import { int } from '../connect.ts';
 import { shellCommands } from '../files.ts';
 import { formatBytes, formatCount } from '../format.ts';
-import { useConsole, useLoaded } from '../hooks.ts';
+import { useConsole, useLoaded, useMetadataRevision } from '../hooks.ts';
 import { BrokerTable } from './brokers.tsx';
 import { VoterTable } from './quorum.tsx';
 
@@ -37,12 +37,15 @@ async function loadCluster(signal: AbortSignal): Promise<ClusterState> {
 
 export function OverviewPage(): JSX.Element {
   const { health } = useConsole();
+  const revision = useMetadataRevision();
+  const denial = isPermissionDenied(health.error) ? health.error.message : undefined;
   // The page loads the cluster again when the findings change. Other changes of the metadata can be frequent, so the
   // page checks for a new metadata revision only every 20 s.
   const findings = health.value?.findings?.map(({ code, subjectCount }) => `${code} ${subjectCount}`).join() ?? '';
   const last = useRef<{ readonly version: string; readonly state: ClusterState }>(undefined);
   const load = async (signal: AbortSignal): Promise<ClusterState> => {
-    const version = `${health.value?.metadataRevision} ${findings}`;
+    if (revision === undefined) return loadCluster(signal);
+    const version = `${revision} ${findings}`;
     if (last.current?.version !== version) last.current = { version, state: await loadCluster(signal) };
     return last.current.state;
   };
@@ -50,13 +53,21 @@ export function OverviewPage(): JSX.Element {
   return (
     <>
       <PageTitle title="Overview" />
-      <LoadedPart of={health}>{(value) => <Problems health={value} />}</LoadedPart>
+      {denial === undefined ? (
+        <LoadedPart of={health}>{(value) => <Problems health={value} />}</LoadedPart>
+      ) : (
+        <p class="message">This page cannot show the problems and the throughput of the cluster: {denial}.</p>
+      )}
       <LoadedPart of={state}>
         {({ cluster, brokers, quorum }) => (
           <>
             <ClusterFacts cluster={cluster} leaderId={quorum.leaderId} />
-            <h2>Throughput</h2>
-            <Throughput />
+            {denial === undefined && (
+              <>
+                <h2>Throughput</h2>
+                <Throughput />
+              </>
+            )}
             <h2>Brokers</h2>
             <BrokerTable brokers={brokers.brokers ?? []} />
             <h2>Quorum</h2>

@@ -130,9 +130,11 @@ function PartitionsTab({ topic, reload }: TopicActionProps): JSX.Element {
       <Facts
         facts={{
           Partitions: formatCount(rows.length),
-          'Records (at most)': formatCount(sum(({ startOffset, endOffset }) => int(endOffset) - int(startOffset))),
-          'Size of the leaders': formatBytes(sum(({ sizeBytes }) => int(sizeBytes))),
-          'Size of all replicas': formatBytes(logs.reduce((total, { sizeBytes }) => total + int(sizeBytes), 0)),
+          ...(logDirs.value !== undefined && {
+            'Records (at most)': formatCount(sum(({ startOffset, endOffset }) => int(endOffset) - int(startOffset))),
+            'Size of the leaders': formatBytes(sum(({ sizeBytes }) => int(sizeBytes))),
+            'Size of all replicas': formatBytes(logs.reduce((total, { sizeBytes }) => total + int(sizeBytes), 0)),
+          }),
         }}
       />
       <LoadedPart of={logDirs}>

@@ -16,7 +16,7 @@ import {
 } from '../components.tsx';
 import { int } from '../connect.ts';
 import { countOf, formatBytes, formatCount } from '../format.ts';
-import { setQuery, useAddress, useConsole, useLoaded } from '../hooks.ts';
+import { setQuery, useAddress, useLoaded, useMetadataRevision, withoutRevisionMs } from '../hooks.ts';
 import { addressOf } from '../location.ts';
 import { Table, type Column } from '../table.tsx';
 
@@ -96,8 +96,9 @@ function TopicState({ topic }: { readonly topic: TopicSummary }): JSX.Element {
 export function TopicsPage(): JSX.Element {
   const { q = '' } = useAddress().query;
   // The list contains only metadata, so it changes only with the revision of the metadata.
-  const revision = useConsole().health.value?.metadataRevision ?? '';
-  const topics = useLoaded(loadTopics, { key: 'topics', reloadOn: revision, everyMs: 600_000 });
+  const revision = useMetadataRevision();
+  const everyMs = revision === undefined ? withoutRevisionMs : 600_000;
+  const topics = useLoaded(loadTopics, { key: 'topics', reloadOn: revision ?? '', everyMs });
   return (
     <>
       <PageTitle title="Topics" about="Topics store the records. Open a topic to read its records.">
