@@ -205,4 +205,13 @@ export const apiMutants: readonly Mutant[] = [
     tests: ['test/api/cluster/service.test.ts'],
     breaks: /names the active brokers without a Kafka listener/,
   },
+  {
+    id: 'A39',
+    bug: 'the first group cannot start while one of three brokers is stopped',
+    file: 'src/api/group/coordinator-topics.ts',
+    find: 'const activeBrokersMin = 2;',
+    replace: 'const activeBrokersMin = 3;',
+    tests: ['test/client/first-coordinator.test.ts'],
+    breaks: /start while one of three brokers is stopped/,
+  },
 ];

@@ -8,6 +8,7 @@ import { coordinatorBatchBytesMax } from '../../broker/coordinator/log.ts';
 import { configValue } from '../../metadata/configs.ts';
 import type { CreateTopic } from '../../metadata/commands.ts';
 import { findTopicByName, groupsTopic, transactionsTopic, type MetadataImage } from '../../metadata/image.ts';
+import { placementBrokers } from '../../metadata/leader-election.ts';
 import { visibleTo } from '../server/access.ts';
 import type { ApiProblem } from '../server/problems.ts';
 import type { MetadataClient } from '../metadata/client.ts';
@@ -21,6 +22,7 @@ import { createPaths } from '../metadata/topic-service.ts';
 const partitionCounts = { [groupsTopic]: 12, [transactionsTopic]: transactionPartitions } as const;
 type CoordinatorTopic = keyof typeof partitionCounts;
 const replicationFactorMax = 3;
+const activeBrokersMin = 2;
 
 export function ensureGroupsTopic(
   metadata: MetadataClient,
@@ -64,16 +66,22 @@ export function groupsTopicMissing(group: GroupId): ApiProblem {
 }
 
 /**
- * The replication factor depends on the number of registered brokers, including stopped brokers. While the cluster
- * starts, only one broker may be running. If stopped brokers did not count, the topic would then get only one replica.
+ * Returns undefined for the default replication factor. Only with the default does the controller place replicas on
+ * fenced brokers. While the cluster starts, only one broker may be active, and the default could result in a single
+ * copy of the records. The function then counts all registered brokers, so that the controller rejects the command.
  */
-function commandFor(name: CoordinatorTopic, image: MetadataImage): CreateTopic {
+function replicationFactorFor(image: MetadataImage): number | undefined {
   const isChosen = configValue(image, { scope: 'cluster' }, 'default.replication.factor') !== 'auto';
+  if (isChosen || placementBrokers(image).length >= activeBrokersMin) return undefined;
+  return Math.max(1, Math.min(replicationFactorMax, image.brokers.size));
+}
+
+function commandFor(name: CoordinatorTopic, image: MetadataImage): CreateTopic {
   return {
     type: 'create-topic',
     name,
     partitionCount: partitionCounts[name],
-    replicationFactor: isChosen ? undefined : Math.max(1, Math.min(replicationFactorMax, image.brokers.size)),
+    replicationFactor: replicationFactorFor(image),
     assignments: [],
     configs: [
       { name: 'cleanup.policy', value: 'compact' },
