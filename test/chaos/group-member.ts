@@ -25,7 +25,7 @@ export class GroupMember {
 
   constructor({ program, endpoints, topic, group, onRecord }: MemberOptions) {
     const words = ['-b', endpoints, '-o', 'ndjson', '--timeout', '30s', 'consume', topic, '--group', group];
-    const member = ['--session', `${sessionMs}ms`];
+    const member = ['--follow', '--session', `${sessionMs}ms`];
     this.#child = spawn(process.execPath, [program, ...words, ...member], { stdio: ['ignore', 'pipe', 'inherit'] });
     const { stdout } = this.#child;
     assert(stdout !== null, 'a member prints its processed records');

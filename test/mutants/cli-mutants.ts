@@ -139,4 +139,22 @@ export const cliMutants: readonly Mutant[] = [
     tests: ['test/client/quorum-outage.test.ts'],
     breaks: /a change fails with the reason and a known outcome/,
   },
+  {
+    id: 'CO27',
+    bug: 'a member that cannot join its group ignores --timeout',
+    file: 'src/cli/record/consume.ts',
+    find: 'outageMsMaxOf(context, follow)',
+    replace: 'outageMsMaxOf(context, true)',
+    tests: ['test/cli/record/commands.test.ts'],
+    breaks: /a member that cannot join its group/,
+  },
+  {
+    id: 'CO28',
+    bug: 'a member that has lost its coordinator ignores --timeout',
+    file: 'src/cli/record/consume.ts',
+    find: 'if (!follow) void closeUnlessCoordinatorAnswers();',
+    replace: '',
+    tests: ['test/cli/record/commands.test.ts'],
+    breaks: /a member that loses its coordinator/,
+  },
 ];

@@ -4,6 +4,7 @@
 import type { AdminOffsets, PartitionOffsets } from '../../client/admin/offsets.ts';
 import type { OdradekClient } from '../../client/client.ts';
 import type { ConsumedRecord } from '../../client/consumer/record.ts';
+import { OdradekError } from '../../client/errors.ts';
 import type { PartitionName } from '../../client/topic-partition.ts';
 import { delay } from '../../ports/clock.ts';
 import { outageLog, outageMsMaxOf, withClient, type CommandContext } from '../cluster-client.ts';
@@ -30,6 +31,7 @@ interface GroupOptions {
   readonly from?: string;
   readonly limit?: string;
   readonly partition?: string;
+  readonly follow?: boolean;
   readonly group: string;
   readonly session: string;
 }
@@ -325,19 +327,18 @@ const sessionSetting = duration({ about: '', default: '10s', min: 3_000, max: 1_
 /** Maximum time to commit and to leave the group after stdout has failed, for example because `head` has ended. */
 const leaveMsMax = 2_000;
 
-/** Runs until ctrl-C or --limit, and commits the offsets of printed records. */
+/**
+ * Runs until ctrl-C or --limit, and commits the offsets of printed records. Without --follow, the command fails if its
+ * coordinator or one of its partitions is unavailable for --timeout.
+ */
 export async function consumeAsGroup(
   context: CommandContext,
   topic: string,
-  { from, limit, partition, group, session }: GroupOptions,
+  { from, limit, partition, group, session, follow = false }: GroupOptions,
 ): Promise<void> {
   if (partition !== undefined)
     throw usageError('--partition and --group cannot be used together, because the group assigns the partitions');
-  const { type: boundary } = parsePosition('--from', from ?? 'start', context.clock.wallMs());
-  if (boundary !== 'start' && boundary !== 'end')
-    throw usageError(
-      `--from is ${JSON.stringify(from)}; with --group, --from must be start or end, and applies only to partitions without a committed offset`,
-    );
+  const boundary = readGroupStart(context, from);
   const sessionMs = sessionSetting.read(session);
   if (!sessionMs.ok) throw usageError(`--session is ${session}, which ${sessionMs.problem}`);
   let remaining = readOptionalNumber('--limit', limit) ?? Number.POSITIVE_INFINITY;
@@ -351,19 +352,30 @@ export async function consumeAsGroup(
       if (from !== undefined) await reportCommittedOffsets(context, client, { group, topic, from });
       const wait = waitLine(context, `partitions of group ${group}`);
       const assignment = new AssignmentPrinter(terminal, group);
+      let outage: OdradekError | undefined;
+      // After its session has expired, a consumer tries to join its group again without a time limit.
+      const closeUnlessCoordinatorAnswers = async (): Promise<void> => {
+        const found = await findCoordinatorOutage(client, group, options.progressTimeoutMs);
+        outage ??= found;
+        // The loop below closes the consumer too, and reports an error of `close`.
+        if (outage !== undefined) await consumer.close().catch(() => {});
+      };
       const consumer = client.consumer({
         group,
         topics: [topic],
         // If the topic was created after the start of this command, all its records are new records.
         from: wasMissing ? 'start' : boundary,
         sessionMs: sessionMs.value,
-        outageMsMax: outageMsMaxOf(context, true),
+        outageMsMax: outageMsMaxOf(context, follow),
         onAssigned(partitions) {
           wait.end();
           assignment.add(partitions);
         },
         onRevoked: (partitions) => assignment.remove(partitions),
-        onLost: (partitions) => assignment.remove(partitions),
+        onLost(partitions) {
+          assignment.remove(partitions);
+          if (!follow) void closeUnlessCoordinatorAnswers();
+        },
       });
       terminal.onOutputError(() => consumer.close({ timeoutMs: leaveMsMax }));
       const stopped = signals.waitUntilFirst().then(() => consumer.close());
@@ -378,6 +390,7 @@ export async function consumeAsGroup(
           remaining -= 1;
         }
         printer.end();
+        if (outage !== undefined) throw outage;
         if (remaining === 0) await consumer.next({ timeoutMs: 0 });
         else await stopped;
       } finally {
@@ -387,6 +400,29 @@ export async function consumeAsGroup(
     },
     outageLog(terminal),
   ).finally(() => signals.close());
+}
+
+function readGroupStart(context: CommandContext, from: string | undefined): 'start' | 'end' {
+  const { type: boundary } = parsePosition('--from', from ?? 'start', context.clock.wallMs());
+  if (boundary !== 'start' && boundary !== 'end')
+    throw usageError(
+      `--from is ${JSON.stringify(from)}; with --group, --from must be start or end, and applies only to partitions without a committed offset`,
+    );
+  return boundary;
+}
+
+/** Returns the cause if the coordinator of the group does not answer within `timeoutMs`. */
+async function findCoordinatorOutage(
+  client: OdradekClient,
+  group: string,
+  timeoutMs: number,
+): Promise<OdradekError | undefined> {
+  try {
+    await client.admin().groups.offsets(group, { timeoutMs });
+    return undefined;
+  } catch (error) {
+    return error instanceof OdradekError && error.retriable ? error : undefined;
+  }
 }
 
 /**

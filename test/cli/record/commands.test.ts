@@ -527,6 +527,52 @@ test('consume does not create a topic: it names the nearest one, and waits with 
   });
 });
 
+function readAsMember(options: { readonly follow?: boolean; readonly limit?: string } = {}) {
+  return (context: CommandContext) =>
+    consumeAsGroup(context, 'orders', { group: 'billing', session: '10s', ...options });
+}
+
+test('a member that cannot join its group ends at the timeout with the cause, but waits with --follow', async () => {
+  const odradek = await startRecordCommands(41, '1');
+  await odradek.run(write, { lines: ['first'] });
+  await odradek.run((context) => setConfigs(context, ['default.replication.factor=7'], {}));
+  const { failure } = await odradek.run(readAsMember(), { forMs: 70_000 });
+  expect(failure).toMatchObject({
+    message: expect.stringContaining('an internal topic for coordinators cannot be created') as string,
+  });
+  const meanwhile = async (): Promise<void> => {
+    await odradek.cluster.run(90_000);
+    await odradek.run((context) => setConfigs(context, ['default.replication.factor=3'], {}));
+  };
+  const followed = await odradek.run(readAsMember({ follow: true, limit: '1' }), { meanwhile });
+  expect(followed).toMatchObject({ out: ['first'], failure: undefined });
+});
+
+test('a member that loses its coordinator ends at the timeout, but waits with --follow', async () => {
+  const odradek = await startRecordCommands(42, '1');
+  const stopFor = (outageMs: number) => async (): Promise<void> => {
+    await odradek.cluster.run(5_000);
+    await stopCluster(odradek, outageMs);
+    await odradek.cluster.run(20_000);
+    await odradek.run(write, { lines: [`after ${outageMs} ms`] });
+  };
+  const short = await odradek.run(readAsMember({ limit: '1' }), { meanwhile: stopFor(30_000) });
+  expect(short).toMatchObject({ out: ['after 30000 ms'], failure: undefined });
+  const followed = await odradek.run(readAsMember({ follow: true, limit: '1' }), { meanwhile: stopFor(90_000) });
+  expect(followed).toMatchObject({ out: ['after 90000 ms'], failure: undefined });
+  const { failure } = await odradek.run(readAsMember(), { meanwhile: stopFor(90_000) });
+  expect(failure).toMatchObject({ message: expect.stringContaining('no node answers at n1:7081') as string });
+});
+
+test('a member without partitions waits for longer than the timeout', async () => {
+  const odradek = await startRecordCommands(43, '1');
+  const meanwhile = async (): Promise<void> => {
+    await odradek.cluster.run(5_000);
+    expect(await odradek.run(readAsMember(), { forMs: 90_000 })).toEqual({ out: [], err: '', failure: undefined });
+  };
+  expect(await odradek.run(readAsMember(), { meanwhile, forMs: 0 })).toEqual({ out: [], err: '', failure: undefined });
+});
+
 test('consume with follow reports a single partition without a leader', async () => {
   const odradek = await startRecordCommands(18, '1');
   const assignment = ['1', '2', '3'];
