@@ -41,6 +41,9 @@ export interface BrokerLifecycleDriverOptions {
   readonly onFatal: (fault: unknown) => void;
 }
 
+/** The broker cannot continue, because an operator has removed it from the cluster. */
+export class BrokerRemovedError extends FaultError {}
+
 const immediately: Schedule = { kind: 'now' };
 /**
  * Number of timer events per heartbeat interval. The number is higher during registration and shutdown, when the broker
@@ -227,7 +230,9 @@ function faultFor({ brokerId }: { brokerId: BrokerId }, why: FatalReason): Fault
         brokerEpoch: why.brokerEpoch,
       });
     case 'removed':
-      return new FaultError(`broker ${brokerId} was removed from the cluster, so this process stops`, { brokerId });
+      return new BrokerRemovedError(`broker ${brokerId} was removed from the cluster, so this process stops`, {
+        brokerId,
+      });
     default:
       return assertUnreachable(why);
   }

@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
-import { ProcessFixture, freeQuorumPort } from './node-process.ts';
+import { ProcessFixture, freePort, freeQuorumPort } from './node-process.ts';
 
 const bench = new ProcessFixture();
 afterAll(() => bench.stopAll());
@@ -191,6 +191,25 @@ test.each([
   expect(exitCode).toBe(2);
   expect(stderr).toContain(message);
   expect(stdout).toBe('');
+});
+
+test('a removed broker stops with exit code 0, and the broker of a voter cannot be removed', async () => {
+  const peer = `127.0.0.1:${await freePort()}`;
+  const voters = `quorum.voters=1@${peer}`;
+  const voter = await bench.serve(bench.folder(), [voters, `peer.listen=${peer}`]);
+  const broker = await bench.serve(bench.folder(), [voters, 'node.id=4', 'node.roles=broker']);
+  await broker.waitForOutput('the broker registered with the cluster', 30_000);
+  const remove = (id: string) => bench.run(['-b', voter.api, 'broker', 'remove', id, '--yes']);
+  expect((await remove('1')).stderr).toContain('node 1 is also a voter');
+
+  const closed = once(broker.child, 'close');
+  expect((await remove('4')).exitCode).toBe(0);
+  await closed;
+  expect(broker.child.exitCode).toBe(0);
+  const said = broker.events.map(({ msg }) => msg);
+  expect(said).toContain('the broker was removed from the cluster');
+  expect(said.at(-1)).toBe('the node has stopped');
+  expect(broker.events.filter(({ level }) => level === 'error')).toEqual([]);
 });
 
 test('settings come from file, environment and flags, and are printed with their source', async () => {

@@ -157,4 +157,13 @@ export const cliMutants: readonly Mutant[] = [
     tests: ['test/cli/record/commands.test.ts'],
     breaks: /a member that loses its coordinator/,
   },
+  {
+    id: 'CO17',
+    bug: 'a removed broker exits as if it had failed',
+    file: 'src/broker/lifecycle-driver.ts',
+    find: 'return new BrokerRemovedError(',
+    replace: 'return new FaultError(',
+    tests: ['test/e2e/server.test.ts'],
+    breaks: /a removed broker stops with exit code 0/,
+  },
 ];

@@ -108,7 +108,7 @@ export async function runDev(options: DevOptions, terminal: Terminal): Promise<v
           logLevel: values['log.level'],
           terminal,
           asPretty: terminal.isInteractive,
-          whileServing: async (node) => {
+          whileServing: async (node, _emit, removed) => {
             const signal = signals.waitUntilFirst();
             const isReady = await Promise.race([waitUntilServing(node), signal.then(() => false)]);
             if (isReady) kafkaEndpoints.push(node.kafkaEndpoint ?? '');
@@ -121,10 +121,10 @@ export async function runDev(options: DevOptions, terminal: Terminal): Promise<v
               const command = await commandFor(clientNetwork(), endpoints[0] ?? '');
               if (isRunning) terminal.outHelp(examplesText({ endpoints, kafkaEndpoints, command }));
             }
-            await signal;
-            if (!isStopping)
+            const hasSignal = (await Promise.race([signal, removed])) !== undefined;
+            if (hasSignal && !isStopping)
               terminal.err(`\nThe cluster stops. The data ${isEphemeral ? 'is deleted' : `stays in ${dataPath}`}.\n`);
-            isStopping = true;
+            isStopping ||= hasSignal;
             await node.stop(config.stopGraceMs);
           },
         }),

@@ -21,6 +21,7 @@ import { FaultError } from '../../base/assert.ts';
 import { hostAndPort, isLoopback } from '../../base/endpoint.ts';
 import { identityUri, revocationName } from '../../base/identity.ts';
 import { DurationHistogram, metricsContentType, MetricsPage, type MetricsSource } from '../../base/metrics.ts';
+import { BrokerRemovedError } from '../../broker/lifecycle-driver.ts';
 import type { NodeConfig, StoragePorts } from '../../node/config.ts';
 import type { RunningNode } from '../../node/node.ts';
 import { startWholeNode } from '../../node/start.ts';
@@ -126,8 +127,11 @@ interface RealNodeOptions {
   readonly logLevel: EventLevel;
   readonly terminal: Terminal;
   readonly asPretty: boolean;
-  /** Called when the node is ready to serve clients. The function must stop the node before its promise resolves. */
-  readonly whileServing: (node: RunningNode, emit: EmitInfo) => Promise<void>;
+  /**
+   * Called when the node is ready to serve clients. The function must stop the node before its promise resolves.
+   * `removed` resolves when the node must stop because it is no longer part of the cluster.
+   */
+  readonly whileServing: (node: RunningNode, emit: EmitInfo, removed: Promise<undefined>) => Promise<void>;
 }
 
 type EmitInfo = (sentence: string, facts: Readonly<Record<string, unknown>>) => void;
@@ -144,13 +148,7 @@ export async function openRealNode(options: RealNodeOptions): Promise<void> {
     destination: { write: (line) => terminal.out(asPretty ? prettyLogLine(line, terminal) : line) },
   }).with({ node: config.nodeId });
 
-  let onFatal: (fault: unknown) => void = () => {};
-  const ended = new Promise<never>((_, reject) => {
-    onFatal = (fault) => {
-      eventLog.emit('error', 'the node is stopping, because one of its components has failed', { fault });
-      reject(fault instanceof Error ? fault : new Error(String(fault)));
-    };
-  });
+  const { onFatal, failed, removed } = watchFaults(eventLog);
   const flushTimes = new DurationHistogram();
   const certificates = openCertificates(config);
   const tokens = await openTokenIssuer(config, eventLog);
@@ -198,12 +196,42 @@ export async function openRealNode(options: RealNodeOptions): Promise<void> {
       http: http?.endpoint,
       data: options.dataFolder,
     });
-    await options.whileServing(node, emit);
+    await options.whileServing(node, emit, removed);
     http?.close();
     for (const files of [certificates, tokens]) files?.stop();
     vitals.stop();
   };
-  await Promise.race([run(), ended]);
+  await Promise.race([run(), failed]);
+}
+
+interface FaultWatch {
+  readonly onFatal: (fault: unknown) => void;
+  readonly failed: Promise<never>;
+  readonly removed: Promise<undefined>;
+}
+
+/**
+ * The removal of the broker is not a failure. The whole node can stop, because the cluster rejects the removal of a
+ * broker whose node is a voter.
+ */
+function watchFaults(eventLog: EventLog): FaultWatch {
+  let onRemoved: (value: undefined) => void = () => {};
+  let onFailed: (fault: Error) => void = () => {};
+  const removed = new Promise<undefined>((resolve) => {
+    onRemoved = resolve;
+  });
+  const failed = new Promise<never>((_, reject) => {
+    onFailed = reject;
+  });
+  const onFatal = (fault: unknown): void => {
+    if (fault instanceof BrokerRemovedError) {
+      eventLog.emit('info', 'the broker was removed from the cluster');
+      return onRemoved(undefined);
+    }
+    eventLog.emit('error', 'the node is stopping, because one of its components has failed', { fault });
+    return onFailed(fault instanceof Error ? fault : new Error(String(fault)));
+  };
+  return { onFatal, failed, removed };
 }
 
 function httpSecurity(

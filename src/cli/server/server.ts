@@ -1,5 +1,5 @@
 /**
- * `odradek server`: runs one node with its settings until a signal stops the node.
+ * `odradek server`: runs one node with its settings until a signal stops the node or its broker is removed.
  */
 import { join, resolve } from 'node:path';
 import { clientNetwork } from '../../adapters/client-network.ts';
@@ -33,7 +33,7 @@ export async function runServer(options: ServerOptions, terminal: Terminal): Pro
       logLevel: values['log.level'],
       terminal,
       asPretty,
-      whileServing: async (node, emit) => {
+      whileServing: async (node, emit, removed) => {
         const stopped = signals.waitUntilFirst();
         if (asPretty) {
           const { apiEndpoint } = node;
@@ -43,7 +43,7 @@ export async function runServer(options: ServerOptions, terminal: Terminal): Pro
               : `odradek -b ${apiEndpoint} --cert ${join(config.securityPath, 'admin.pem')}`;
           terminal.outHelp(welcomeText({ config, dataPath, apiEndpoint, command, terminal }));
         }
-        const signal = await stopped;
+        const signal = await Promise.race([stopped, removed]);
         const graceMs = config.stopGraceMs;
         emit('the node stops', { signal, graceMs });
         await node.stop(graceMs);
