@@ -202,6 +202,13 @@ function exitOf(code: OdradekError['code']): CliFailure['exit'] {
   return code in errorCodes ? exitForStatus(errorCodes[code as ErrorName].status) : 'failed';
 }
 
+/** A node that rejects a certificate closes the connection, and does not tell the client the reason. */
+const closedByNode = /^Failed to connect|ECONNRESET|EPIPE/;
+const rejectedCertificateHints = [
+  'the node may have rejected your certificate, because it is revoked, expired or from another CA',
+  'to see the reason, search the log of the node for "rejected a TLS connection"',
+];
+
 function unreachable(why: string, { brokers, isClusterNamed, brokersFrom, tls }: CommonOptions): CliFailure {
   const known = { exit: 'unavailable', reason: 'CANNOT_CONNECT' } as const;
   if (isClusterNamed === false)
@@ -225,6 +232,7 @@ function unreachable(why: string, { brokers, isClusterNamed, brokersFrom, tls }:
     : 'start the node on its host with `systemctl start odradek` or `odradek server`';
   const hints = [
     ...origin,
+    ...(tls?.identity !== undefined && closedByNode.test(why) ? rejectedCertificateHints : []),
     ...(port === '' ? [] : port.split('; ')),
     `${start},\nor name another node with -b HOST:PORT or ODRADEK_BROKERS`,
   ];

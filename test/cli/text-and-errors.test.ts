@@ -3,7 +3,7 @@ import { statusCodes, type StatusName } from '../../src/base/status.ts';
 import { withOptionNames, exitCodes, exitForStatus, renderFailure } from '../../src/cli/errors.ts';
 import { failureOf } from '../../src/cli/cluster-client.ts';
 import { OdradekError } from '../../src/client/errors.ts';
-import { readCommonOptions } from '../../src/cli/options.ts';
+import { readCommonOptions, type CommonOptions } from '../../src/cli/options.ts';
 import { editDistance, findNearestName } from '../../src/base/nearest-name.ts';
 import { textTable } from '../../src/cli/output.ts';
 
@@ -65,6 +65,18 @@ test('a port without gRPC gets a hint that names the Kafka port first, and TLS o
   const { hint = '' } = failureOf(error, options);
   expect(hint).toMatch(/^this may be a Kafka port/);
   expect(hint.match(/TLS/g)).toHaveLength(1);
+});
+
+test('the hint names a rejected certificate only if the client has one and the node has closed the connection', () => {
+  const hintFor = (reason: string, tls: NonNullable<CommonOptions['tls']>): string | undefined => {
+    const options = { ...readCommonOptions({ output: 'table', brokers: 'a:7081' }), tls };
+    return failureOf(new OdradekError({ code: 'cannot-connect', message: '', facts: { reason } }), options).hint;
+  };
+  const bytes = new Uint8Array();
+  const withCertificate = { ca: bytes, identity: { cert: bytes, key: bytes } };
+  expect(hintFor('Failed to connect', withCertificate)).toMatch(/^the node may have rejected your certificate/);
+  expect(hintFor('connect ECONNREFUSED', withCertificate)).not.toContain('certificate');
+  expect(hintFor('Failed to connect', { ca: bytes })).not.toContain('certificate');
 });
 
 test('the error for the deletion of __groups names the command that deletes a group', () => {

@@ -1,7 +1,7 @@
 /**
  * Clients log in to a real node with passwords and tokens over TLS, and use only the topics that ACLs allow.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Kafka, logLevel, type SASLOptions } from 'kafkajs';
@@ -102,6 +102,15 @@ test('clients of all APIs log in with tokens, and continue when their tokens exp
 test('`broker remove` reminds the operator to revoke the certificate of the node', async () => {
   await admin(['broker', 'remove', '9', '--if-exists']);
   expect(outputs.at(-1)).toContain('add the line node/9 to the file security/revoked');
+});
+
+test('a command with a revoked certificate says that the node may have rejected the certificate', async () => {
+  await bench.run(['security', 'admin', 'ada', '--folder', folder]);
+  appendFileSync(join(folder, 'revoked'), 'admin/ada\n');
+  const words = ['-b', node.api, '--cert', join(folder, 'ada.pem'), 'topic', 'list'];
+  await expect
+    .poll(async () => (await bench.run(words)).stderr)
+    .toMatch(/no node answers.*\n {2}the node may have rejected your certificate/);
 });
 
 test('a command without credentials or without the CA explains which option is missing', async () => {

@@ -166,4 +166,13 @@ export const cliMutants: readonly Mutant[] = [
     tests: ['test/e2e/server.test.ts'],
     breaks: /a removed broker stops with exit code 0/,
   },
+  {
+    id: 'CO18',
+    bug: 'the hint after a rejected certificate names only wrong ports',
+    file: 'src/cli/cluster-client.ts',
+    find: 'closedByNode.test(why)',
+    replace: 'false',
+    tests: ['test/cli/text-and-errors.test.ts'],
+    breaks: /the hint names a rejected certificate/,
+  },
 ];
