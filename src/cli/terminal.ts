@@ -52,11 +52,13 @@ export interface ProgramLocation {
   readonly program: string;
   readonly workingFolder: string;
   readonly searchPath: string;
+  /** True if npx or an npm script has started the program. */
+  readonly isStartedByNpm?: boolean;
 }
 
 /**
- * `findProgramName` ignores this folder in the PATH. npm adds the folder for its child processes, but the user's shell
- * does not search it.
+ * If npm has started the program, `findProgramName` ignores this folder in the PATH. npm adds the folder for its child
+ * processes, but the user's shell may not search it.
  */
 const npmFolder = join('node_modules', '.bin');
 
@@ -64,11 +66,18 @@ const npmFolder = join('node_modules', '.bin');
  * Returns `odradek`, `npx odradek` or `node dist/bin/main.js`. Messages and help texts in the code contain `odradek`,
  * and the terminal replaces this word with the result.
  */
-export function findProgramName({ program, workingFolder, searchPath }: ProgramLocation): string {
+export function findProgramName({
+  program,
+  workingFolder,
+  searchPath,
+  isStartedByNpm = false,
+}: ProgramLocation): string {
   const target = realPath(program);
   if (target === undefined) return 'odradek';
   const startsProgram = (folder: string): boolean => realPath(join(folder, 'odradek')) === target;
-  const searched = searchPath.split(delimiter).filter((folder) => isAbsolute(folder) && !folder.endsWith(npmFolder));
+  const searched = searchPath
+    .split(delimiter)
+    .filter((folder) => isAbsolute(folder) && !(isStartedByNpm && folder.endsWith(npmFolder)));
   if (searched.some(startsProgram)) return 'odradek';
   // npx searches the working folder and the folders above it.
   for (let folder = workingFolder; ; folder = dirname(folder)) {
@@ -133,6 +142,7 @@ export function ownProgramName(): string {
     program: process.argv[1] ?? '',
     workingFolder: process.cwd(),
     searchPath: process.env['PATH'] ?? '',
+    isStartedByNpm: process.env['npm_execpath'] !== undefined,
   });
   return programName;
 }

@@ -29,7 +29,15 @@ test('a program installed by npm in this project is shown with npx', () => {
   // npm adds its own folder to the PATH of the programs that it starts.
   const searchPath = `${ofNpm}:/usr/bin`;
   for (const workingFolder of [join(root, 'shop'), join(root, 'shop/src')])
-    expect(findProgramName({ program: join(ofNpm, 'odradek'), workingFolder, searchPath })).toBe('npx odradek');
+    expect(findProgramName({ program: join(ofNpm, 'odradek'), workingFolder, searchPath, isStartedByNpm: true })).toBe(
+      'npx odradek',
+    );
+});
+
+test('a program is shown by its name if the user has added node_modules/.bin to the PATH', () => {
+  const searchPath = `${ofNpm}:/usr/bin`;
+  for (const workingFolder of [root, join(root, 'shop')])
+    expect(findProgramName({ program: join(ofNpm, 'odradek'), workingFolder, searchPath })).toBe('odradek');
 });
 
 test('a program that is neither on the PATH nor in npm is shown by its file', () => {

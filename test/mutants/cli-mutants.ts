@@ -175,4 +175,13 @@ export const cliMutants: readonly Mutant[] = [
     tests: ['test/cli/text-and-errors.test.ts'],
     breaks: /the hint names a rejected certificate/,
   },
+  {
+    id: 'CO19',
+    bug: 'hints ignore a folder node_modules/.bin that the user has added to the PATH',
+    file: 'src/cli/terminal.ts',
+    find: 'isStartedByNpm && folder',
+    replace: 'folder',
+    tests: ['test/cli/program-name.test.ts'],
+    breaks: /if the user has added node_modules/,
+  },
 ];
