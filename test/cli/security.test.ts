@@ -76,6 +76,26 @@ test('an invitation works once, and only with its key', async () => {
   expect(again.terminal.stderr).toContain('an invitation works only once');
 });
 
+test('join tells the user to start a new node, but not a node that already had a certificate', async () => {
+  await security('init', '127.0.0.1', '127.0.0.2');
+  const inviteAndJoin = async (): Promise<string> => {
+    const inviting = new RecordedTerminal();
+    const listen = `127.0.0.1:${await freePort()}`;
+    const invited = odradek(inviting, 'security', 'invite', '2', '--listen', listen, '--folder', folder);
+    await until('the invitation is printed', () => inviting.stdout.includes('\n'));
+    const invitation = inviting.stdout.trim().split(' ').at(-1) ?? '';
+    const joining = new RecordedTerminal();
+    await odradek(joining, 'security', 'join', invitation, '--folder', join(root, 'joiner'));
+    await invited;
+    return joining.stdout;
+  };
+  expect(await inviteAndJoin()).toContain('Start the node');
+  await security('replace-ca');
+  const renewed = await inviteAndJoin();
+  expect(renewed).toContain('without a restart');
+  expect(renewed).not.toContain('Start the node');
+});
+
 test('the certificate of a container is created on the machine with the CA, without the key of the CA', async () => {
   await security('init', 'node-1.example', 'node-2.example');
   expect((await security('node', '2')).code).toBe(0);

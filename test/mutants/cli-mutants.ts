@@ -184,4 +184,13 @@ export const cliMutants: readonly Mutant[] = [
     tests: ['test/cli/program-name.test.ts'],
     breaks: /if the user has added node_modules/,
   },
+  {
+    id: 'CO20',
+    bug: 'join tells the user to start a node that only gets a new certificate',
+    file: 'src/cli/security/invitation.ts',
+    find: 'existsSync(join(folder, nodeFile))',
+    replace: 'false',
+    tests: ['test/cli/security.test.ts'],
+    breaks: /join tells the user to start a new node/,
+  },
 ];

@@ -5,7 +5,10 @@
  */
 import { createPublicKey, randomBytes, type KeyObject } from 'node:crypto';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { connect, createServer, type TLSSocket } from 'node:tls';
+import { nodeFile } from '../../adapters/node-certificates.ts';
 import { findHostAndPort, hostAndPort, isDialable } from '../../base/endpoint.ts';
 import { CliError, usageError } from '../errors.ts';
 import type { Terminal } from '../terminal.ts';
@@ -137,10 +140,12 @@ export async function joinCluster(terminal: Terminal, invitation: string, { fold
       error,
     );
   }
+  const isRenewal = existsSync(join(folder, nodeFile));
   writeNodeFiles(folder, files, privateKeyPem(privateKey));
-  terminal.out(
-    [`Created the certificate of node ${files.node.id} in ${folder}.`, ...startLines(folder), ''].join('\n'),
-  );
+  const nextSteps = isRenewal
+    ? ['A running node uses the new certificate within a few seconds, without a restart.']
+    : startLines(folder);
+  terminal.out([`Created the certificate of node ${files.node.id} in ${folder}.`, ...nextSteps, ''].join('\n'));
 }
 
 /**
