@@ -289,8 +289,11 @@ function addRecordCommands(root: Command, terminal: Terminal): void {
     )
     .option('-n, --limit <count>', 'Stop after this number of records')
     .option('-p, --partition <number>', 'Read this partition only')
-    .option('-f, --follow', 'Wait for new records until ctrl-C')
-    .option('-g, --group <name>', 'Read as a member of a consumer group and commit the printed offsets, until ctrl-C')
+    .option('-f, --follow', 'Wait for new records, and for unavailable brokers, until ctrl-C')
+    .option(
+      '-g, --group <name>',
+      'Read as a member of a consumer group and commit the printed offsets, until ctrl-C; without --follow, fail after an outage of --timeout',
+    )
     .option('--session <duration>', 'Session timeout of the group member', '10s')
     .action(remoteAction(terminal, 'consume'));
   root

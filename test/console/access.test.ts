@@ -73,5 +73,6 @@ browserTest('the list of topics shows a new topic without the permission for the
   await tab.goTo('topics');
   await tab.rowsOf('Topics').first().waitFor();
   await createTopic('payments');
-  await tab.see('payments');
+  // Without the health call, the page reloads the list only every 10 seconds, or less often on a busy machine.
+  await tab.page.getByText('payments').first().waitFor({ timeout: 45_000 });
 });

@@ -145,8 +145,8 @@ test('a voter whose data folder was deleted is reported with the commands that r
   expect(stderr).toContain('voter 3 is running, but does not vote');
 
   const [remove = [], add = []] = [...stderr.matchAll(/^ {2}npx odradek (.+)$/gm)].map(([, line]) => line?.split(' '));
-  expect(await bench.run([...remove, '--yes'])).toMatchObject({ exitCode: 0 });
-  expect(await bench.run(add)).toMatchObject({ exitCode: 0 });
+  expect(await bench.run([...remove, '--yes', '--timeout', '30s'])).toMatchObject({ exitCode: 0 });
+  expect(await bench.run([...add, '--timeout', '30s'])).toMatchObject({ exitCode: 0 });
   expect(await local('quorum')).toMatchObject({ exitCode: 0, stderr: '' });
 });
 

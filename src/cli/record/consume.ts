@@ -329,7 +329,8 @@ const leaveMsMax = 2_000;
 
 /**
  * Runs until ctrl-C or --limit, and commits the offsets of printed records. Without --follow, the command fails if its
- * coordinator or one of its partitions is unavailable for --timeout.
+ * coordinator or one of its partitions is unavailable for --timeout. Exception: a member that has joined the group but
+ * has no partitions keeps waiting for its coordinator.
  */
 export async function consumeAsGroup(
   context: CommandContext,
