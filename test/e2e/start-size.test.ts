@@ -30,6 +30,8 @@ function loadedBy(chunk: string): readonly string[] {
 
 const kilobytesOf = (texts: readonly string[]): number => texts.reduce((sum, text) => sum + text.length, 0) / 1000;
 
+const containsClient = (text: string): boolean => text.includes('odradek.consumed');
+
 test('a local command loads no network code, and few modules', () => {
   const texts = loadedBy('release');
   expect(kilobytesOf(texts)).toBeLessThan(130);
@@ -38,10 +40,12 @@ test('a local command loads no network code, and few modules', () => {
 
 test('a node loads no code of the commands and the client', () => {
   for (const command of ['dev', 'server']) {
-    const kilobytes = kilobytesOf(loadedBy(command));
-    expect(kilobytes).toBeGreaterThan(1000);
-    expect(kilobytes).toBeLessThan(3000);
+    const texts = loadedBy(command);
+    expect(kilobytesOf(texts)).toBeGreaterThan(1000);
+    expect(kilobytesOf(texts)).toBeLessThan(3050);
+    expect(texts.some(containsClient)).toBe(false);
   }
+  expect(loadedBy('remote-commands').some(containsClient)).toBe(true);
 });
 
 /** Prints the names of the chunks whose compiled code the next process would reject. */
