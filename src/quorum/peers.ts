@@ -205,6 +205,7 @@ const helloMsMax = 5_000;
 interface AcceptedStreamState {
   readonly hello: PeerHello;
   ackedMs: number;
+  receivedMs: number;
 }
 
 /**
@@ -229,11 +230,20 @@ export class PeerAcceptor {
    * acceptor drops the message.
    */
   answer(to: VoterId, message: RaftMessage): void {
+    const directoryId = this.latestDirectoryOf(to);
     for (const [stream, { hello }] of this.#open) {
-      if (hello.from !== to || stream.creditBytes <= 0) continue;
+      if (hello.from !== to || hello.fromDirectory !== directoryId || stream.creditBytes <= 0) continue;
       stream.send([this.#options.codecs.reply.encode(message)]);
       return;
     }
+  }
+
+  /** Returns the directory id from which the peer sent its latest message, or undefined if it has no open stream. */
+  latestDirectoryOf(peer: VoterId): DirectoryId | undefined {
+    let latest: AcceptedStreamState | undefined;
+    for (const state of this.#open.values())
+      if (state.hello.from === peer && state.receivedMs >= (latest?.receivedMs ?? state.receivedMs)) latest = state;
+    return latest?.hello.fromDirectory;
   }
 
   helloOf(peer: VoterId): PeerHello | undefined {
@@ -284,6 +294,7 @@ export class PeerAcceptor {
     if (state === undefined) return;
     const { hello } = state;
     const nowMs = this.#options.clock.monotonicMs();
+    state.receivedMs = nowMs;
     if (nowMs - state.ackedMs >= ackIntervalMs && stream.creditBytes > 0) {
       state.ackedMs = nowMs;
       stream.send([this.#options.codecs.reply.encode(undefined)]);
@@ -304,7 +315,7 @@ export class PeerAcceptor {
     const problem = findHelloProblem(self, hello);
     if (problem === undefined) {
       this.#closeOldest(hello);
-      this.#open.set(stream, { hello, ackedMs: Number.NEGATIVE_INFINITY });
+      this.#open.set(stream, { hello, ackedMs: Number.NEGATIVE_INFINITY, receivedMs: Number.NEGATIVE_INFINITY });
       return;
     }
     this.#reportOnce(`${hello.from} ${hello.fromDirectory} ${problem.type}`, {
@@ -387,6 +398,14 @@ interface PeerStreams {
  */
 const requestDrainMs = 5000;
 
+const replyTypes: ReadonlySet<RaftMessage['type']> = new Set([
+  'pre-vote-reply',
+  'vote-reply',
+  'append-reply',
+  'append-rejection',
+  'snapshot-chunk-reply',
+]);
+
 /** The connections to all other voters. Snapshots are sent on a separate stream, so they never delay a heartbeat. */
 export class PeerConnections {
   readonly acceptor: PeerAcceptor;
@@ -418,7 +437,8 @@ export class PeerConnections {
 
   send(to: VoterId, message: RaftMessage): void {
     const connections = this.#connections.get(to);
-    if (connections === undefined) this.acceptor.answer(to, message);
+    if (connections === undefined || this.#isReplyToOtherDirectory(connections.peer, message))
+      this.acceptor.answer(to, message);
     else if (message.type === 'snapshot-chunk-request') connections.snapshots.send(message);
     else connections.messages.send(message);
   }
@@ -451,6 +471,14 @@ export class PeerConnections {
       this.#closing.delete(calls);
       calls.close();
     });
+  }
+
+  /**
+   * If the disk of a peer was replaced, this voter learns the new directory id only from the log. Until then, the peer
+   * refuses the streams of this voter. If the peer is the leader, it needs replies to send that part of the log.
+   */
+  #isReplyToOtherDirectory({ voterId, directoryId }: Voter, message: RaftMessage): boolean {
+    return replyTypes.has(message.type) && (this.acceptor.latestDirectoryOf(voterId) ?? directoryId) !== directoryId;
   }
 
   #endpointOf(peer: Voter): string {

@@ -136,19 +136,27 @@ test('a quorum of another size is rejected on the same data', async () => {
   expect(stderr).toContain('contains a quorum of 3');
 });
 
-test('a voter whose data folder was deleted is reported with the commands that repair the quorum', async () => {
-  process.kill(Number(readFileSync(join(data, 'voter-3.pid'), 'utf8')), 'SIGKILL');
-  await expect.poll(async () => (await local('status')).stdout, { timeout: 20_000 }).toMatch(/^voter 3 +down /m);
-  rmSync(join(data, 'voter-3'), { recursive: true });
-  const { exitCode, stderr } = await local('quorum');
-  expect(exitCode).toBe(1);
-  expect(stderr).toContain('voter 3 is running, but does not vote');
+// When the last voter is replaced, the leader has a directory id that is not in the first voter set of the cluster.
+test.each([3, 2, 1])(
+  'if the data folder of voter %i is deleted, the printed commands repair the quorum',
+  async (id) => {
+    process.kill(Number(readFileSync(join(data, `voter-${id}.pid`), 'utf8')), 'SIGKILL');
+    await expect
+      .poll(async () => (await local('status')).stdout, { timeout: 20_000 })
+      .toMatch(new RegExp(`^voter ${id} +down `, 'm'));
+    rmSync(join(data, `voter-${id}`), { recursive: true });
+    const { exitCode, stderr } = await local('quorum');
+    expect(exitCode).toBe(1);
+    expect(stderr).toContain(`voter ${id} is running, but does not vote`);
 
-  const [remove = [], add = []] = [...stderr.matchAll(/^ {2}npx odradek (.+)$/gm)].map(([, line]) => line?.split(' '));
-  expect(await bench.run([...remove, '--yes', '--timeout', '30s'])).toMatchObject({ exitCode: 0 });
-  expect(await bench.run([...add, '--timeout', '30s'])).toMatchObject({ exitCode: 0 });
-  expect(await local('quorum')).toMatchObject({ exitCode: 0, stderr: '' });
-});
+    const [remove = [], add = []] = [...stderr.matchAll(/^ {2}npx odradek (.+)$/gm)].map(([, line]) =>
+      line?.split(' '),
+    );
+    expect(await bench.run([...remove, '--yes', '--timeout', '30s'])).toMatchObject({ exitCode: 0 });
+    expect(await bench.run([...add, '--timeout', '30s'])).toMatchObject({ exitCode: 0 });
+    expect(await local('quorum')).toMatchObject({ exitCode: 0, stderr: '' });
+  },
+);
 
 test('a stop leaves the data and no process', async () => {
   const { exitCode, stdout } = await local('down');

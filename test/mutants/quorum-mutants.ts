@@ -56,6 +56,14 @@ const plans: readonly Plan[] = [
     replace: 'callAfterMs(replyTimeoutMs, () => {})',
     breaks: /a voter that does not answer/,
   },
+  {
+    id: 'Q06',
+    bug: 'a voter cannot reply to a leader whose disk was replaced',
+    file: 'src/quorum/peers.ts',
+    find: ' || this.#isReplyToOtherDirectory(connections.peer, message)',
+    replace: '',
+    breaks: /replies to the new directory/,
+  },
 ];
 
 export const quorumMutants: readonly Mutant[] = plans.map((plan) => ({

@@ -123,6 +123,21 @@ test('a voter with a wrong cluster, id or directory is rejected, and the log rep
   }
 });
 
+test('a voter that knows only the old directory of a peer replies to the new directory, but sends it no request', async () => {
+  const pair = new Pair();
+  await pair.pass(10);
+  const receiver = pair.simulation.mustFindProcess('v2');
+  receiver.run(() => pair.other?.setPeers([{ ...peer(1), directoryId: directoryOf(9) }]));
+  pair.send(heartbeat(1));
+  await pair.pass(100);
+  receiver.run(() => {
+    pair.other?.send(voterId(1), heartbeat(2));
+    pair.other?.send(voterId(1), { type: 'vote-reply', term: term(1), granted: true });
+  });
+  await pair.pass(100);
+  expect(pair.received).toEqual(['1@11: append-request 1', 'back from 2: vote-reply']);
+});
+
 test('a heartbeat does not wait behind a snapshot that the follower reads slowly', async () => {
   const pair = new Pair();
   await pair.pass(10);
