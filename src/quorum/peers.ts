@@ -226,24 +226,20 @@ export class PeerAcceptor {
   readonly accept: StreamAcceptor = (incoming, stream) => this.#handlers(incoming, stream);
 
   /**
-   * Sends the message on a stream that the peer has opened. If none of these streams has flow-control credit, the
-   * acceptor drops the message.
+   * Sends the message on the stream on which the peer sent its latest message. If the peer has no open stream from this
+   * directory with flow-control credit, the acceptor drops the message.
    */
-  answer(to: VoterId, message: RaftMessage): void {
-    const directoryId = this.latestDirectoryOf(to);
-    for (const [stream, { hello }] of this.#open) {
-      if (hello.from !== to || hello.fromDirectory !== directoryId || stream.creditBytes <= 0) continue;
-      stream.send([this.#options.codecs.reply.encode(message)]);
-      return;
-    }
+  answer(to: PeerSender, message: RaftMessage): void {
+    const [stream] =
+      this.#streamsOf(to.voterId).find(
+        ([{ creditBytes }, { hello }]) => hello.fromDirectory === to.directoryId && creditBytes > 0,
+      ) ?? [];
+    stream?.send([this.#options.codecs.reply.encode(message)]);
   }
 
   /** Returns the directory id from which the peer sent its latest message, or undefined if it has no open stream. */
   latestDirectoryOf(peer: VoterId): DirectoryId | undefined {
-    let latest: AcceptedStreamState | undefined;
-    for (const state of this.#open.values())
-      if (state.hello.from === peer && state.receivedMs >= (latest?.receivedMs ?? state.receivedMs)) latest = state;
-    return latest?.hello.fromDirectory;
+    return this.#streamsOf(peer)[0]?.[1].hello.fromDirectory;
   }
 
   helloOf(peer: VoterId): PeerHello | undefined {
@@ -254,6 +250,12 @@ export class PeerAcceptor {
     const open = [...this.#open.keys()];
     this.#open.clear();
     for (const stream of open) stream.close(statusOf('unavailable', 'the voter is stopping'));
+  }
+
+  /** The stream with the latest message comes first. */
+  #streamsOf(peer: VoterId): readonly (readonly [AcceptedStream, AcceptedStreamState])[] {
+    const streams = [...this.#open].filter(([, { hello }]) => hello.from === peer);
+    return streams.sort(([, one], [, other]) => other.receivedMs - one.receivedMs);
   }
 
   #handlers(incoming: IncomingStream, accepted: AcceptedStream): StreamHandlers {
@@ -315,7 +317,7 @@ export class PeerAcceptor {
     const problem = findHelloProblem(self, hello);
     if (problem === undefined) {
       this.#closeOldest(hello);
-      this.#open.set(stream, { hello, ackedMs: Number.NEGATIVE_INFINITY, receivedMs: Number.NEGATIVE_INFINITY });
+      this.#open.set(stream, { hello, ackedMs: Number.NEGATIVE_INFINITY, receivedMs: 0 });
       return;
     }
     this.#reportOnce(`${hello.from} ${hello.fromDirectory} ${problem.type}`, {
@@ -435,10 +437,18 @@ export class PeerConnections {
     }
   }
 
-  send(to: VoterId, message: RaftMessage): void {
+  /**
+   * If the disk of a peer was replaced, this voter learns the new directory id only from the log. Until then, the peer
+   * refuses the streams of this voter. But if the peer is the leader, it needs replies to send that part of the log. A
+   * reply to an unknown directory therefore goes back on a stream that the peer has opened.
+   */
+  send(to: VoterId, message: RaftMessage, toDirectory?: DirectoryId): void {
     const connections = this.#connections.get(to);
-    if (connections === undefined || this.#isReplyToOtherDirectory(connections.peer, message))
-      this.acceptor.answer(to, message);
+    const known = connections?.peer.directoryId;
+    const followsSender = known === undefined || replyTypes.has(message.type);
+    const directoryId = toDirectory ?? (followsSender ? this.acceptor.latestDirectoryOf(to) : undefined) ?? known;
+    if (directoryId === undefined) return;
+    if (connections === undefined || directoryId !== known) this.acceptor.answer({ voterId: to, directoryId }, message);
     else if (message.type === 'snapshot-chunk-request') connections.snapshots.send(message);
     else connections.messages.send(message);
   }
@@ -471,14 +481,6 @@ export class PeerConnections {
       this.#closing.delete(calls);
       calls.close();
     });
-  }
-
-  /**
-   * If the disk of a peer was replaced, this voter learns the new directory id only from the log. Until then, the peer
-   * refuses the streams of this voter. If the peer is the leader, it needs replies to send that part of the log.
-   */
-  #isReplyToOtherDirectory({ voterId, directoryId }: Voter, message: RaftMessage): boolean {
-    return replyTypes.has(message.type) && (this.acceptor.latestDirectoryOf(voterId) ?? directoryId) !== directoryId;
   }
 
   #endpointOf(peer: Voter): string {

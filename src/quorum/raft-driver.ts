@@ -229,7 +229,7 @@ export class RaftDriver {
       case 'load-snapshot-chunk':
         return store.loadChunk(effect).then((chunk) => ({ type: 'snapshot-chunk-loaded', to: effect.to, chunk }));
       case 'send':
-        peers.send(effect.to, effect.message);
+        peers.send(effect.to, effect.message, effect.toDirectory);
         return undefined;
       case 'apply':
         snapshots.apply(effect.entries);

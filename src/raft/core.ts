@@ -128,7 +128,7 @@ export class RaftCore {
   #commitIndex: LogIndex;
   #appliedIndex: LogIndex;
   #isLoadingToApply = false;
-  #unsentMessages: { readonly to: VoterId; readonly message: RaftMessage }[] = [];
+  #unsentMessages: Omit<Extract<RaftEffect, { type: 'send' }>, 'type'>[] = [];
   #effects: RaftEffect[] = [];
 
   constructor(options: RaftOptions) {
@@ -266,34 +266,34 @@ export class RaftCore {
     return effects;
   }
 
-  send(to: VoterId, message: RaftMessage): void {
+  send(to: VoterId, message: RaftMessage, toDirectory?: DirectoryId): void {
     assert(to !== this.voterId, 'a voter must not send messages to itself');
     assert(
       message.term === this.term && this.persistence.isHardStateDurable,
       'a term must be durable before it is sent',
       () => ({ type: message.type, term: this.term }),
     );
-    this.#effects.push({ type: 'send', to, message });
+    this.#effects.push({ type: 'send', to, message, toDirectory });
   }
 
   /**
    * Sends the message when the current term and vote are durable. If the term changes before that, the core drops the
    * message.
    */
-  sendWhenDurable(to: VoterId, message: RaftMessage): void {
+  sendWhenDurable(to: VoterId, message: RaftMessage, toDirectory?: DirectoryId): void {
     if (this.persistence.isHardStateDurable) {
-      this.send(to, message);
+      this.send(to, message, toDirectory);
       return;
     }
     if (this.#unsentMessages.length >= unsentMessagesMax) this.#unsentMessages.shift();
-    this.#unsentMessages.push({ to, message });
+    this.#unsentMessages.push({ to, message, toDirectory });
   }
 
   sendDurable(): void {
     if (this.#unsentMessages.length === 0 || !this.persistence.isHardStateDurable) return;
     const unsent = this.#unsentMessages;
     this.#unsentMessages = [];
-    for (const { to, message } of unsent) this.send(to, message);
+    for (const { to, message, toDirectory } of unsent) this.send(to, message, toDirectory);
   }
 
   setHardState(hardState: HardState): void {

@@ -150,7 +150,7 @@ export function onPreVoteRequest(core: RaftCore, from: VoterId, message: PreVote
   core.sendWhenDurable(from, { type: 'pre-vote-reply', term, requestTerm: message.term, granted });
 }
 
-export function onVoteRequest(core: RaftCore, from: VoterId, message: VoteRequest): void {
+export function onVoteRequest(core: RaftCore, from: VoterId, fromDirectory: DirectoryId, message: VoteRequest): void {
   const { role, term, votedFor } = core;
   let granted = false;
   if (role.name === 'follower' && role.leader === undefined && (votedFor === undefined || votedFor === from)) {
@@ -158,7 +158,7 @@ export function onVoteRequest(core: RaftCore, from: VoterId, message: VoteReques
     if (granted && votedFor === undefined) core.setHardState({ term, votedFor: from });
     if (granted) role.electionDeadlineMs = core.nextElectionDeadlineMs();
   }
-  core.sendWhenDurable(from, { type: 'vote-reply', term, granted });
+  core.sendWhenDurable(from, { type: 'vote-reply', term, granted }, fromDirectory);
 }
 
 /**

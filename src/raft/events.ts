@@ -177,7 +177,16 @@ export type RaftEffect =
       readonly offset: number;
       readonly bytesMax: number;
     }
-  | { readonly type: 'send'; readonly to: VoterId; readonly message: RaftMessage }
+  /**
+   * A vote has `toDirectory`, and must reach only that directory. After a disk was replaced, two processes can have the
+   * same voter id, and one of them must not count a vote for the other.
+   */
+  | {
+      readonly type: 'send';
+      readonly to: VoterId;
+      readonly message: RaftMessage;
+      readonly toDirectory: DirectoryId | undefined;
+    }
   /** Applies committed and durable entries to the state machine, in order. Each entry is applied once. */
   | { readonly type: 'apply'; readonly entries: readonly Entry[] }
   /**

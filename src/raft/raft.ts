@@ -140,7 +140,7 @@ function onMessage(core: RaftCore, event: ReceivedMessage): void {
 function dispatch(core: RaftCore, { from, fromDirectory, message }: ReceivedMessage): void {
   switch (message.type) {
     case 'vote-request':
-      return onVoteRequest(core, from, message);
+      return onVoteRequest(core, from, fromDirectory, message);
     case 'pre-vote-reply':
       return onPreVoteReply(core, from, fromDirectory, message);
     case 'vote-reply':

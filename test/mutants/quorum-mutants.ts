@@ -60,9 +60,17 @@ const plans: readonly Plan[] = [
     id: 'Q06',
     bug: 'a voter cannot reply to a leader whose disk was replaced',
     file: 'src/quorum/peers.ts',
-    find: ' || this.#isReplyToOtherDirectory(connections.peer, message)',
+    find: ' || replyTypes.has(message.type)',
     replace: '',
     breaks: /replies to the new directory/,
+  },
+  {
+    id: 'Q07',
+    bug: 'a vote reaches another process with the same voter id',
+    file: 'src/quorum/peers.ts',
+    find: 'toDirectory ?? (followsSender',
+    replace: '(followsSender',
+    breaks: /does not reach another directory/,
   },
 ];
 

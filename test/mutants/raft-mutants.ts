@@ -11,9 +11,9 @@ export const raftMutants: readonly Mutant[] = [
     bug: 'a vote is sent before it is durable',
     file: 'src/raft/core.ts',
     find: `    if (this.persistence.isHardStateDurable) {
-      this.send(to, message);`,
+      this.send(to, message, toDirectory);`,
     replace: `    if (message.type === 'vote-reply' || this.persistence.isHardStateDurable) {
-      this.#effects.push({ type: 'send', to, message });`,
+      this.#effects.push({ type: 'send', to, message, toDirectory });`,
     tests,
     breaks: /R6: a (?:vote|term) must be durable/,
   },

@@ -138,6 +138,19 @@ test('a voter that knows only the old directory of a peer replies to the new dir
   expect(pair.received).toEqual(['1@11: append-request 1', 'back from 2: vote-reply']);
 });
 
+test('a vote for one directory of a peer does not reach another directory of that peer', async () => {
+  const pair = new Pair();
+  await pair.pass(10);
+  pair.send(heartbeat(1));
+  await pair.pass(100);
+  const vote = { type: 'vote-reply', term: term(1), granted: true } as const;
+  pair.simulation.mustFindProcess('v2').run(() => {
+    for (const number of [9, 1]) pair.other?.send(voterId(1), vote, directoryOf(number));
+  });
+  await pair.pass(100);
+  expect(pair.received).toEqual(['1@11: append-request 1', 'back from 2: vote-reply']);
+});
+
 test('a heartbeat does not wait behind a snapshot that the follower reads slowly', async () => {
   const pair = new Pair();
   await pair.pass(10);

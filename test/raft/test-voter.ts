@@ -144,6 +144,8 @@ export class TestVoter {
         this.work.push(effect);
         return;
       case 'send':
+        if (effect.message.type === 'vote-reply' && effect.message.granted)
+          assert(effect.toDirectory !== undefined, 'R13: a vote must be addressed to the directory of the candidate');
         this.#options.send(this, effect.to, effect.message);
         return;
       case 'apply':
