@@ -229,7 +229,9 @@ export class MetadataWatcher {
 
   #onMetadata(endpoint: string, change: MetadataChange): void {
     if (this.#watch !== undefined) this.#watch.hasReplied = true;
-    this.#watch?.firstReplyTimer.cancel();
+    // A node with an empty data folder may never receive metadata. The timer then moves the watch to the next node.
+    const hasOtherNodes = this.#context.nodes.endpoints.length > 1;
+    if (change.revision > indexZero || !hasOtherNodes) this.#watch?.firstReplyTimer.cancel();
     if (this.#isOutage) this.#context.eventLog.emit('info', 'a node of the cluster answers again', { endpoint });
     this.#isOutage = false;
     this.#failures = 0;

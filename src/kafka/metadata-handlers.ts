@@ -7,6 +7,7 @@ import { waitUntilServed } from '../api/metadata/topic-ready.ts';
 import { missingTopic } from '../api/metadata/client.ts';
 import { isAllowed, visibleTo } from '../api/server/access.ts';
 import type { ApiProblem } from '../api/server/problems.ts';
+import { indexZero } from '../base/positions.ts';
 import { ok, refused, type Result } from '../base/result.ts';
 import type { AclOperation, AclResource } from '../metadata/access.ts';
 import {
@@ -56,6 +57,8 @@ export const metadataApis: readonly ServedApi[] = [
     const wanted = isForAll ? null : [...new Map(request.topics.map((one) => [keyOf(one), one])).values()];
     const found = await readMetadata(call, wanted ?? []);
     if (!found.ok) return { brokers: [], topics: [], errorCode: kafkaErrorCode(found.problem.error) };
+    // An empty image would tell the client that its topics do not exist. Without a response, it asks another broker.
+    if (found.value.revision === indexZero) return 'close';
     let image = found.value;
     const topics: TopicRow[] = [];
     if (wanted === null) for (const topic of image.topics.values()) topics.push(topicRow(call, image, topic));

@@ -9,6 +9,7 @@ import { describeClusterApi, metadataApi } from '../../src/kafka/messages/metada
 import { findNameProblem, metadataApis } from '../../src/kafka/metadata-handlers.ts';
 import type { CreateTopic } from '../../src/metadata/commands.ts';
 import { transactionsLevel } from '../../src/metadata/features.ts';
+import { emptyImage } from '../../src/metadata/image.ts';
 import type { MetadataRecord } from '../../src/metadata/records.ts';
 import { ManualClock } from '../api/memory-call.ts';
 import { imageAfter, registered, topicOf, unfenced } from '../metadata/image-fixture.ts';
@@ -114,3 +115,13 @@ test.each([
     if (decoded.ok) expect(decoded.value.response.brokers.map((row) => [row.brokerId, row.isFenced])).toEqual(rows);
   },
 );
+
+test('a node without metadata closes the connection after a Metadata request', async () => {
+  const api = metadataApis.find((served) => served.api.name === 'Metadata');
+  const notWanted = { includeClusterAuthorizedOperations: false, includeTopicAuthorizedOperations: false };
+  const header = { version: 4, correlationId: 1, clientId: 'test' };
+  const frame = encodeRequest(metadataApi, header, { topics: null, ...notWanted });
+  const metadata = { read: async () => ok(emptyImage) };
+  const call = { version: 4, context: {}, metadata, describeQuorum: () => ok({}) } as unknown as KafkaCall;
+  expect(await api?.respond(Buffer.concat(frame), () => call)).toMatchObject({ type: 'close' });
+});

@@ -146,6 +146,15 @@ const others: readonly Mutant[] = [
     tests: ['test/client/quorum-outage.test.ts'],
     breaks: /fails with a retriable error/,
   },
+  {
+    id: 'PC17',
+    bug: 'a new client stays at a node without metadata',
+    file: 'src/client/metadata-watch.ts',
+    find: 'if (change.revision > indexZero || !hasOtherNodes)',
+    replace: 'if (change.revision >= indexZero || !hasOtherNodes)',
+    tests: ['test/client/empty-node.test.ts'],
+    breaks: /skips a node without metadata/,
+  },
 ];
 
 export const clientMutants: readonly Mutant[] = [

@@ -3,6 +3,7 @@
  * works while the node is starting.
  */
 import type { TopicId } from '../../base/ids.ts';
+import { indexZero } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
 import { findTopic } from '../../metadata/commands.ts';
 import type { MetadataImage } from '../../metadata/image.ts';
@@ -30,6 +31,11 @@ import { unaryMethod } from '../server/methods.ts';
 
 export const metadataServiceName = 'odradek.v1.MetadataService';
 
+const noMetadata: ApiProblem = {
+  error: 'node-starting',
+  message: 'this node has not received the metadata of the cluster yet; retry, or call another node',
+};
+
 interface MetadataServiceOptions {
   readonly describeNode: () => ServerInfo;
   readonly metadata: MetadataClient;
@@ -54,6 +60,7 @@ export function metadataService(options: MetadataServiceOptions): Service {
         if (!quorum.ok) return quorum;
         const { clusterId, leaderId: controllerId } = quorum.value;
         if (clusterId === undefined) return refused(notFounded);
+        if (image.value.revision === indexZero) return refused(noMetadata);
         const hidden = hiddenTopic(context, image.value, request);
         if (hidden !== undefined) return refused(hidden);
         const { revision } = image.value;
