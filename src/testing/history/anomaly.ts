@@ -21,7 +21,7 @@ export const logAnomalies = {
   'precommitted-read': { severity: 'violation', meaning: 'A transaction polled its own uncommitted values.' },
   'intermediate-read': {
     severity: 'noted',
-    meaning: 'A poll ended in the middle of the values that one transaction sent (G1b).',
+    meaning: 'A poll returned only some of the values of a transaction (G1b).',
   },
   'lost-write': {
     severity: 'violation',
