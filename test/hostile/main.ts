@@ -30,7 +30,13 @@ const seconds = Number(process.env['SECONDS'] ?? 10);
 const only = process.env['ONLY'];
 const slowerMax = 3;
 const noticedMs = 200;
-const keptBytesMax = 256 * 1024 * 1024;
+/** Limit for the growth of the resident memory. The usual value differs between releases of Node.js by up to 40 MiB. */
+const grownBytesMax = 256 * 1024 * 1024;
+/**
+ * The young generation of V8 grows to 32 MiB in Node.js 20 and 22, and to 128 MiB in Node.js 24. This growth would look
+ * like memory that the broker keeps, so this option limits the young generation to 32 MiB in every release.
+ */
+const youngGeneration = '--max-semi-space-size=16';
 const noAttack = 'no attack';
 const computesOnly = 'a process that only uses the processor';
 
@@ -73,6 +79,7 @@ interface Attacked {
 async function attack({ brokerPid, normalClient, bad }: Attacked): Promise<boolean> {
   const chosen = Object.entries(bad).filter(([name]) => only === undefined || name.includes(only));
   let normalMs = 0;
+  let normalBytes = 0;
   let isFine = true;
   const passes = async (name: string, act: BadClient): Promise<boolean> => {
     const before = { broker: cpuSecondsOf(brokerPid), bad: cpuSecondsOf(process.pid) };
@@ -80,11 +87,14 @@ async function attack({ brokerPid, normalClient, bad }: Attacked): Promise<boole
     const attempts = await act(() => performance.now() >= untilMs);
     const { tookMs, failed } = await reportOf(normalClient);
     const p99 = at(tookMs, 0.99);
-    if (name in normal) normalMs = Math.max(normalMs, p99);
     const resident = residentBytes(brokerPid);
+    if (name in normal) {
+      normalMs = Math.max(normalMs, p99);
+      normalBytes = Math.max(normalBytes, resident);
+    }
     isFine &&= failed === 0;
     const isGood =
-      p99 <= Math.max(slowerMax * normalMs, noticedMs) && failed === 0 && resident <= keptBytesMax + 128 * 1024 * 1024;
+      p99 <= Math.max(slowerMax * normalMs, noticedMs) && failed === 0 && resident - normalBytes <= grownBytesMax;
     const figures = `p99 ${p99.toFixed(1)} ms, ${(p99 / normalMs).toFixed(1)} times; ${failed} of ${tookMs.length} failed`;
     const used = [cpuSecondsOf(brokerPid) - before.broker, cpuSecondsOf(process.pid) - before.bad];
     const [broker, hostile] = used.map((cpu) => cpu.toFixed(1));
@@ -105,7 +115,7 @@ async function attack({ brokerPid, normalClient, bad }: Attacked): Promise<boole
 async function attackBroker(): Promise<boolean> {
   const bench = new ProcessFixture();
   const settings = ['node.roles=quorum,broker', 'limits.memory=128MiB', 'kafka.listen=127.0.0.1:0'];
-  const node = await bench.serve(bench.folder(), settings);
+  const node = await bench.serve(bench.folder(), settings, { NODE_OPTIONS: youngGeneration });
   const client = new BrokerClient(node.api);
   const topicId = await client.makeTopic('orders', 2);
   const big = testBatch('x'.repeat(60_000)).ownedBytes;
