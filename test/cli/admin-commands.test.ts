@@ -87,6 +87,13 @@ describe('topic', () => {
     expect(await noteOf(alterTopic, { replicas: '2', reset: ['min.insync.replicas'], dryRun: true })).toBe('');
   });
 
+  test('alter prints the new number of replicas', async () => {
+    const cluster = await smallCluster();
+    await cluster.run((context) => createTopic(context, 'carts', { partitions: '2', replicas: '1' }));
+    const { stdout } = await cluster.run((context) => alterTopic(context, 'carts', { replicas: '2' }));
+    expect(stdout).toContain('topic carts was changed: 2 partitions, 2 replicas each');
+  });
+
   test('commands say that a Kafka config has no effect', async () => {
     const cluster = await smallCluster();
     const config = ['compression.type=zstd'];

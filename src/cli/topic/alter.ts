@@ -50,11 +50,12 @@ export async function alterTopic(context: CommandContext, name: string, options:
   const { topicId, isReady, revision } = reply;
   const result = validateOnly ? 'would be changed' : 'was changed';
   const plain = { name, topicId, partitionCount: reply.partitionCount, altered: !validateOnly, isReady };
+  const replicas = replicationFactor === undefined ? '' : `, ${counted(replicationFactor, 'replica')} each`;
+  const size = counted(reply.partitionCount, 'partition') + replicas;
   await printDetails(context, {
     name,
     plain: { ...plain, metadataRevision: revision },
-    text: () =>
-      `topic ${name} ${result}: ${counted(reply.partitionCount, 'partition')}${isReady || validateOnly ? '' : notReady}\n`,
+    text: () => `topic ${name} ${result}: ${size}${isReady || validateOnly ? '' : notReady}\n`,
   });
   warnIgnoredConfigs(context.terminal, update.configs);
   await checkInSyncMin(context, name, update);
