@@ -75,3 +75,25 @@ test('a member that cannot join its group in time fails with a retriable error, 
   const error = await machine.run(() => create().catch((problem: unknown) => problem as OdradekError));
   expect(error).toMatchObject({ facts: { option: 'timeoutMs' } });
 });
+
+test('a member without partitions reports the outage of its coordinator, and reads after the outage', async () => {
+  const log = await new LogCluster(235, [[1, 2, 3]]).start();
+  const machine = new ClientProcess(log.cluster);
+  const client = await machine.connect({ brokers: ['n1:7081'] });
+  const owner = client.consumer({ group: 'billing', topics: ['orders'] });
+  const idle = client.consumer({ group: 'billing', topics: ['orders'], outageMsMax: 20_000 });
+  await machine.run(() => owner.next({ timeoutMs: 10_000 }));
+  await machine.run(() => idle.next({ timeoutMs: 10_000 }));
+  for (const node of log.cluster.nodes) node.crash();
+  await machine.run(() => owner.close());
+  const failed = await machine.run(() => idle.next({ timeoutMs: 50_000 }).catch((error: unknown) => error));
+  expect(failed).toMatchObject({
+    retriable: true,
+    facts: { group: 'billing', option: 'outageMsMax' },
+    message: expect.stringContaining('the connection was refused') as string,
+  });
+  for (const node of log.cluster.nodes) node.start();
+  await machine.run(() => client.producer().send('orders', { value: 'after' }));
+  const record = await machine.run(() => idle.next({ timeoutMs: 55_000 }));
+  expect(String(record?.value)).toBe('after');
+});

@@ -151,8 +151,8 @@ export const cliMutants: readonly Mutant[] = [
   {
     id: 'CO28',
     bug: 'a member that has lost its coordinator ignores --timeout',
-    file: 'src/cli/record/consume.ts',
-    find: 'if (!follow) void closeUnlessCoordinatorAnswers();',
+    file: 'src/client/consumer/group.ts',
+    find: 'this.#checkOutage(problem);',
     replace: '',
     tests: ['test/cli/record/commands.test.ts'],
     breaks: /a member that loses its coordinator/,

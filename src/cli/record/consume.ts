@@ -329,8 +329,7 @@ const leaveMsMax = 2_000;
 
 /**
  * Runs until ctrl-C or --limit, and commits the offsets of printed records. Without --follow, the command fails if its
- * coordinator or one of its partitions is unavailable for --timeout. Exception: a member that has joined the group but
- * has no partitions keeps waiting for its coordinator.
+ * coordinator or one of its partitions is unavailable for --timeout.
  */
 export async function consumeAsGroup(
   context: CommandContext,
@@ -353,14 +352,6 @@ export async function consumeAsGroup(
       if (from !== undefined) await reportCommittedOffsets(context, client, { group, topic, from });
       const wait = waitLine(context, `partitions of group ${group}`);
       const assignment = new AssignmentPrinter(terminal, group);
-      let outage: OdradekError | undefined;
-      // After its session has expired, a consumer tries to join its group again without a time limit.
-      const closeUnlessCoordinatorAnswers = async (): Promise<void> => {
-        const found = await findCoordinatorOutage(client, group, options.progressTimeoutMs);
-        outage ??= found;
-        // The loop below closes the consumer too, and reports an error of `close`.
-        if (outage !== undefined) await consumer.close().catch(() => {});
-      };
       const consumer = client.consumer({
         group,
         topics: [topic],
@@ -373,10 +364,7 @@ export async function consumeAsGroup(
           assignment.add(partitions);
         },
         onRevoked: (partitions) => assignment.remove(partitions),
-        onLost(partitions) {
-          assignment.remove(partitions);
-          if (!follow) void closeUnlessCoordinatorAnswers();
-        },
+        onLost: (partitions) => assignment.remove(partitions),
       });
       terminal.onOutputError(() => consumer.close({ timeoutMs: leaveMsMax }));
       const stopped = signals.waitUntilFirst().then(() => consumer.close());
@@ -391,7 +379,6 @@ export async function consumeAsGroup(
           remaining -= 1;
         }
         printer.end();
-        if (outage !== undefined) throw outage;
         if (remaining === 0) await consumer.next({ timeoutMs: 0 });
         else await stopped;
       } finally {
@@ -410,20 +397,6 @@ function readGroupStart(context: CommandContext, from: string | undefined): 'sta
       `--from is ${JSON.stringify(from)}; with --group, --from must be start or end, and applies only to partitions without a committed offset`,
     );
   return boundary;
-}
-
-/** Returns the cause if the coordinator of the group does not answer within `timeoutMs`. */
-async function findCoordinatorOutage(
-  client: OdradekClient,
-  group: string,
-  timeoutMs: number,
-): Promise<OdradekError | undefined> {
-  try {
-    await client.admin().groups.offsets(group, { timeoutMs });
-    return undefined;
-  } catch (error) {
-    return error instanceof OdradekError && error.retriable ? error : undefined;
-  }
 }
 
 /**

@@ -53,7 +53,7 @@ export class Fetcher {
   readonly #reportedFailures = new Set<PartitionFetcher>();
   readonly #stopListening: () => void;
   #current: PartitionFetcher | undefined;
-  #failure: { readonly error: unknown } | undefined;
+  #failure: { readonly error: unknown; readonly isPermanent: boolean } | undefined;
   #latest: PartitionFetcher | undefined;
   #recordsInTurn = 0;
   #onOver: (() => void) | undefined;
@@ -115,7 +115,11 @@ export class Fetcher {
    * Returns the next received record, or undefined if none is left. Throws the error of a partition that has failed.
    */
   take(): ConsumedRecord | undefined {
-    if (this.#failure !== undefined) throw this.#failure.error;
+    if (this.#failure !== undefined) {
+      const { error, isPermanent } = this.#failure;
+      if (!isPermanent) this.#failure = undefined;
+      throw error;
+    }
     if (this.#reportedFailures.size > 0) this.#retryFailed();
     for (;;) {
       const partition = this.#current ?? this.#startTurn();
@@ -201,7 +205,13 @@ export class Fetcher {
 
   /** After this call, every read throws `error`. */
   fail(error: unknown): void {
-    this.#failure = { error };
+    this.#failure = { error, isPermanent: true };
+    this.#notifyWaiting();
+  }
+
+  /** Only the next read throws `error`. */
+  failOnce(error: OdradekError): void {
+    this.#failure ??= { error, isPermanent: false };
     this.#notifyWaiting();
   }
 

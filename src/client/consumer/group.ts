@@ -277,6 +277,8 @@ export class GroupAssignment implements Assignment {
   /** True if the last heartbeat has reported the release of all revoked partitions. */
   #hasReportedAll = true;
   #hasCoordinator = true;
+  /** Time of the first failed heartbeat since the last reply of the coordinator. */
+  #outageSinceMs: number | undefined;
 
   constructor({ client, settings, group, fetcher }: GroupAssignmentOptions) {
     this.#client = client;
@@ -380,8 +382,20 @@ export class GroupAssignment implements Assignment {
       if (!(problem instanceof OdradekError) || problem.code === 'fenced-instance-id') throw problem;
       const isLost = problem.action === 'rejoin-group' || this.#membership.isLost(this.#clock.monotonicMs());
       if (isLost) this.#onSessionLost(problem);
+      this.#checkOutage(problem);
       return isLost;
     }
+  }
+
+  /** Fails one read each time the heartbeats have failed for `outageMsMax`. The member keeps trying to join. */
+  #checkOutage(cause: OdradekError): void {
+    const nowMs = this.#clock.monotonicMs();
+    this.#outageSinceMs ??= nowMs;
+    if (nowMs - this.#outageSinceMs < this.#fetcher.fetchRules.outageMsMax) return;
+    this.#outageSinceMs = nowMs;
+    const { code, action, message, facts } = cause;
+    const outageFacts = { ...facts, group: this.#group.group, option: 'outageMsMax' };
+    this.#fetcher.failOnce(new OdradekError({ code, action, message, facts: outageFacts, cause }));
   }
 
   /**
@@ -402,6 +416,7 @@ export class GroupAssignment implements Assignment {
     this.#hasCoordinator = false;
     const reply = await this.#coordinator.heartbeat({ epoch, member, owned, waitMs }, options);
     this.#hasCoordinator = true;
+    this.#outageSinceMs = undefined;
     this.#heartbeatMs = reply.heartbeatMs;
     const { added, revoked } = this.#membership.onAnswer(reply, sentMs);
     if (added.length > 0) this.#assign(added).catch((problem: unknown) => this.#fail(problem));

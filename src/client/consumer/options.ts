@@ -121,7 +121,7 @@ export interface ConsumerOptions<Topic extends string | TypedTopic = string | Ty
   readonly onUndecodable?: 'fail' | 'skip' | ((problem: OdradekError) => void);
   /** Maximum total size of the records that are received but not yet read. Default: 32 MiB. */
   readonly bufferBytes?: number;
-  /** How long a partition may be unavailable before reading fails. Default: 2 minutes. */
+  /** How long a partition or the group's coordinator may be unavailable before reading fails. Default: 2 minutes. */
   readonly outageMsMax?: number;
 }
 
