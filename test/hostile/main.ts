@@ -30,7 +30,9 @@ const seconds = Number(process.env['SECONDS'] ?? 10);
 const only = process.env['ONLY'];
 const slowerMax = 3;
 const noticedMs = 200;
-/** Limit for the growth of the resident memory. The usual value differs between releases of Node.js by up to 40 MiB. */
+/** Limit for the resident memory without an attack. Node.js 24 needs about 40 MiB more than Node.js 20. */
+const normalBytesMax = 192 * 1024 * 1024;
+/** Limit for the resident memory that an attack adds. */
 const grownBytesMax = 256 * 1024 * 1024;
 /**
  * The young generation of V8 grows to 32 MiB in Node.js 20 and 22, and to 128 MiB in Node.js 24. This growth would look
@@ -56,6 +58,8 @@ const normal: Readonly<Record<string, BadClient>> = {
     }
   },
 };
+
+const megabytes = (bytes: number): number => Math.round(bytes / 1024 ** 2);
 
 function startNormalClient(...words: readonly string[]): ChildProcess {
   const program = fileURLToPath(new URL('normal-client.ts', import.meta.url));
@@ -92,15 +96,15 @@ async function attack({ brokerPid, normalClient, bad }: Attacked): Promise<boole
       normalMs = Math.max(normalMs, p99);
       normalBytes = Math.max(normalBytes, resident);
     }
+    const bytesMax = name in normal ? normalBytesMax : normalBytes + grownBytesMax;
     isFine &&= failed === 0;
-    const isGood =
-      p99 <= Math.max(slowerMax * normalMs, noticedMs) && failed === 0 && resident - normalBytes <= grownBytesMax;
+    const isGood = p99 <= Math.max(slowerMax * normalMs, noticedMs) && failed === 0 && resident <= bytesMax;
     const figures = `p99 ${p99.toFixed(1)} ms, ${(p99 / normalMs).toFixed(1)} times; ${failed} of ${tookMs.length} failed`;
     const used = [cpuSecondsOf(brokerPid) - before.broker, cpuSecondsOf(process.pid) - before.bad];
     const [broker, hostile] = used.map((cpu) => cpu.toFixed(1));
     console.log(
       `${isGood ? 'ok  ' : 'BAD '} ${name}${typeof attempts === 'number' ? ` (${attempts} attempts)` : ''}: ${figures}; ` +
-        `${Math.round(resident / 1024 ** 2)} MB resident; cpu ${broker} s, hostile clients ${hostile} s`,
+        `${megabytes(resident)} MB resident (limit ${megabytes(bytesMax)}); cpu ${broker} s, hostile clients ${hostile} s`,
     );
     return isGood;
   };
