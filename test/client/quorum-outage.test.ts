@@ -1,7 +1,7 @@
 /**
  * Clients of a cluster that has lost the majority of its voters.
  */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { OdradekError } from '../../src/client/errors.ts';
 import { delay } from '../../src/ports/clock.ts';
 import { normalLinkConditions } from '../../src/simulation/network/links.ts';
@@ -76,24 +76,50 @@ test('a member that cannot join its group in time fails with a retriable error, 
   expect(error).toMatchObject({ facts: { option: 'timeoutMs' } });
 });
 
-test('a member without partitions reports the outage of its coordinator, and reads after the outage', async () => {
-  const log = await new LogCluster(235, [[1, 2, 3]]).start();
+/** Stops the whole cluster while a member of a group has no partitions. */
+async function stopClusterOfIdleMember(seed: number) {
+  const log = await new LogCluster(seed, [[1, 2, 3]]).start();
   const machine = new ClientProcess(log.cluster);
   const client = await machine.connect({ brokers: ['n1:7081'] });
-  const owner = client.consumer({ group: 'billing', topics: ['orders'] });
-  const idle = client.consumer({ group: 'billing', topics: ['orders'], outageMsMax: 20_000 });
+  const options = { group: 'billing', topics: ['orders'] };
+  const owner = client.consumer(options);
+  const onAssigned = vi.fn();
+  const idle = client.consumer({ ...options, outageMsMax: 20_000, onAssigned });
   await machine.run(() => owner.next({ timeoutMs: 10_000 }));
   await machine.run(() => idle.next({ timeoutMs: 10_000 }));
+  expect(onAssigned).not.toHaveBeenCalled();
   for (const node of log.cluster.nodes) node.crash();
   await machine.run(() => owner.close());
-  const failed = await machine.run(() => idle.next({ timeoutMs: 50_000 }).catch((error: unknown) => error));
-  expect(failed).toMatchObject({
+  const restart = async (): Promise<void> => {
+    for (const node of log.cluster.nodes) node.start();
+    await machine.run(() => client.producer().send('orders', { value: 'after' }));
+    await log.cluster.run(15_000);
+  };
+  const read = () => machine.run(() => idle.next({ timeoutMs: 50_000 }));
+  return { cluster: log.cluster, machine, idle, restart, read };
+}
+
+test('a member without partitions reports the outage of its coordinator, and reads after the outage', async () => {
+  const { restart, read } = await stopClusterOfIdleMember(235);
+  await expect(read()).rejects.toMatchObject({
     retriable: true,
     facts: { group: 'billing', option: 'outageMsMax' },
     message: expect.stringContaining('the connection was refused') as string,
   });
-  for (const node of log.cluster.nodes) node.start();
-  await machine.run(() => client.producer().send('orders', { value: 'after' }));
-  const record = await machine.run(() => idle.next({ timeoutMs: 55_000 }));
-  expect(String(record?.value)).toBe('after');
+  await restart();
+  expect(String((await read())?.value)).toBe('after');
+});
+
+test('a member does not report an outage of its coordinator that ended before the next read', async () => {
+  const { cluster, restart, read } = await stopClusterOfIdleMember(236);
+  await cluster.run(50_000);
+  await restart();
+  expect(String((await read())?.value)).toBe('after');
+});
+
+test('a closed member does not report the outage of its coordinator', async () => {
+  const { cluster, machine, idle, read } = await stopClusterOfIdleMember(237);
+  await cluster.run(50_000);
+  await machine.run(() => idle.close());
+  expect(await read()).toBeUndefined();
 });

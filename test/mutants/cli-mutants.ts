@@ -152,7 +152,7 @@ export const cliMutants: readonly Mutant[] = [
     id: 'CO28',
     bug: 'a member that has lost its coordinator ignores --timeout',
     file: 'src/client/consumer/group.ts',
-    find: 'this.#checkOutage(problem);',
+    find: 'else this.#onOutage(problem);',
     replace: '',
     tests: ['test/cli/record/commands.test.ts'],
     breaks: /a member that loses its coordinator/,

@@ -209,10 +209,11 @@ export class Fetcher {
     this.#notifyWaiting();
   }
 
-  /** Only the next read throws `error`. */
-  failOnce(error: OdradekError): void {
-    this.#failure ??= { error, isPermanent: false };
-    this.#notifyWaiting();
+  /** Sets an error that only the next read throws. The argument undefined removes this error. */
+  setTemporaryError(error: OdradekError | undefined): void {
+    if (this.#failure?.isPermanent === true) return;
+    this.#failure = error && { error, isPermanent: false };
+    if (error !== undefined) this.#notifyWaiting();
   }
 
   streamTo(endpoint: string): FetchStream {

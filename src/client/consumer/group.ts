@@ -277,8 +277,8 @@ export class GroupAssignment implements Assignment {
   /** True if the last heartbeat has reported the release of all revoked partitions. */
   #hasReportedAll = true;
   #hasCoordinator = true;
-  /** Time of the first failed heartbeat since the last reply of the coordinator. */
-  #outageSinceMs: number | undefined;
+  /** Set while heartbeats fail. `cause` is the error of the latest heartbeat. */
+  #outage: { readonly timer: Timer; readonly cause: OdradekError } | undefined;
 
   constructor({ client, settings, group, fetcher }: GroupAssignmentOptions) {
     this.#client = client;
@@ -331,6 +331,7 @@ export class GroupAssignment implements Assignment {
 
   stop(): void {
     this.#isStopping = true;
+    this.#endOutage();
   }
 
   async leave(): Promise<void> {
@@ -382,20 +383,34 @@ export class GroupAssignment implements Assignment {
       if (!(problem instanceof OdradekError) || problem.code === 'fenced-instance-id') throw problem;
       const isLost = problem.action === 'rejoin-group' || this.#membership.isLost(this.#clock.monotonicMs());
       if (isLost) this.#onSessionLost(problem);
-      this.#checkOutage(problem);
+      // The action `rejoin-group` is a reply of a working coordinator.
+      if (problem.action === 'rejoin-group') this.#endOutage();
+      else this.#onOutage(problem);
       return isLost;
     }
   }
 
-  /** Fails one read each time the heartbeats have failed for `outageMsMax`. The member keeps trying to join. */
-  #checkOutage(cause: OdradekError): void {
-    const nowMs = this.#clock.monotonicMs();
-    this.#outageSinceMs ??= nowMs;
-    if (nowMs - this.#outageSinceMs < this.#fetcher.fetchRules.outageMsMax) return;
-    this.#outageSinceMs = nowMs;
-    const { code, action, message, facts } = cause;
-    const outageFacts = { ...facts, group: this.#group.group, option: 'outageMsMax' };
-    this.#fetcher.failOnce(new OdradekError({ code, action, message, facts: outageFacts, cause }));
+  /** Fails one read if the heartbeats keep failing for `outageMsMax`. The member still tries to join its group. */
+  #onOutage(cause: OdradekError): void {
+    if (this.#isStopping) return;
+    const { outageMsMax } = this.#fetcher.fetchRules;
+    const timer = this.#outage?.timer ?? this.#clock.callAfterMs(outageMsMax, () => this.#reportOutage());
+    this.#outage = { timer, cause };
+  }
+
+  #reportOutage(): void {
+    assert(this.#outage !== undefined, 'the timer of an outage is cancelled when the outage ends');
+    const { cause } = this.#outage;
+    this.#outage = undefined;
+    const { code, action, message } = cause;
+    const facts = { ...cause.facts, group: this.#group.group, option: 'outageMsMax' };
+    this.#fetcher.setTemporaryError(new OdradekError({ code, action, message, facts, cause }));
+  }
+
+  #endOutage(): void {
+    this.#outage?.timer.cancel();
+    this.#outage = undefined;
+    this.#fetcher.setTemporaryError(undefined);
   }
 
   /**
@@ -416,7 +431,7 @@ export class GroupAssignment implements Assignment {
     this.#hasCoordinator = false;
     const reply = await this.#coordinator.heartbeat({ epoch, member, owned, waitMs }, options);
     this.#hasCoordinator = true;
-    this.#outageSinceMs = undefined;
+    this.#endOutage();
     this.#heartbeatMs = reply.heartbeatMs;
     const { added, revoked } = this.#membership.onAnswer(reply, sentMs);
     if (added.length > 0) this.#assign(added).catch((problem: unknown) => this.#fail(problem));

@@ -121,7 +121,10 @@ export interface ConsumerOptions<Topic extends string | TypedTopic = string | Ty
   readonly onUndecodable?: 'fail' | 'skip' | ((problem: OdradekError) => void);
   /** Maximum total size of the records that are received but not yet read. Default: 32 MiB. */
   readonly bufferBytes?: number;
-  /** How long a partition or the group's coordinator may be unavailable before reading fails. Default: 2 minutes. */
+  /**
+   * How long a partition or the group's coordinator may be unavailable before reading fails. For the coordinator, this
+   * time starts after the first failed heartbeat. A heartbeat times out after half of `sessionMs`. Default: 2 minutes.
+   */
   readonly outageMsMax?: number;
 }
 
