@@ -18,9 +18,9 @@ const pollMs = 20;
 const waitMsMax = 30_000;
 
 /**
- * `connect` comes from the client library, and `brokers` is a list of endpoints. The functions `nodeName`, `kill` and
- * `restart` take a node id. `recordFile` is the path of the file with all acknowledged records. `demoFailover` returns
- * true if all records are correct.
+ * Runs the demo, and returns true if all records are correct. `connect` comes from the client library, and `brokers` is
+ * a list of endpoints. The functions `nodeName`, `kill` and `restart` take a node id. `recordFile` is the path of the
+ * file with all acknowledged records.
  */
 export async function demoFailover({ connect, brokers, recordFile, ...processes }) {
   const startedMs = performance.now();

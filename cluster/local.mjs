@@ -73,7 +73,7 @@ await commands[name](argument);
 async function quorum(written) {
   const brokers = known('broker').length;
   if (brokers > 0) refuseOtherCluster(`a cluster with ${brokers} separate brokers`, 'quorum');
-  // If a quorum already exists, the default is its number of voters. A restart then includes all voters.
+  // If a quorum already exists, `VOTERS` defaults to the size of that quorum, so that a restart includes all voters.
   const count = nodeCount('VOTERS', written, { known: known('voter').length, byDefault: votersDefault });
   const voters = Array.from({ length: count }, (_, at) => node('voter', at + 1));
   checkQuorumSize(voters);
@@ -165,7 +165,7 @@ function checkQuorumSize(voters) {
 
 /**
  * Ends the script with an error: the user wants to start one cluster, but the data folder contains another. `target` is
- * the command that the user typed.
+ * the `make` target that the user asked for, with its variables.
  */
 function refuseOtherCluster(existing, target) {
   const folder = shownPath(dataFolder);
@@ -176,7 +176,7 @@ Or delete this cluster with all its records, and start a new one:
   make down && rm -r ${kinds.map((kind) => `${folder}/${kind}-*`).join(' ')} && make ${target}`);
 }
 
-/** Returns the command that starts the existing cluster again. */
+/** Returns the `make` target that starts the existing cluster again. */
 function startTarget() {
   return known('broker').length > 0 ? 'up' : 'quorum';
 }
@@ -217,7 +217,7 @@ function start(each, { voters, roles }) {
   writeFileSync(each.pidFile, `${child.pid}\n`);
 }
 
-/** Returns a sentence for each node that is not ready. */
+/** For each node that is not ready, returns the reason as a sentence. */
 async function findReasons(nodes) {
   const dead = nodes.find((each) => findProcess(each) === undefined);
   if (dead !== undefined)
@@ -230,8 +230,8 @@ async function findReasons(nodes) {
 }
 
 /**
- * Ends the script with an error if the quorum has stored another directory id for one of `voters`. Such a voter never
- * becomes ready. The function asks the voter `ready` for the stored ids.
+ * Ends the script with an error if the directory id of one of `voters` differs from the id that the quorum has stored.
+ * Such a voter never becomes ready. The function gets the stored ids from `ready`, a voter that is ready.
  */
 async function checkDirectoryIds(voters, ready) {
   const storedVoters = await fetchVoters(ready.api);
@@ -341,7 +341,7 @@ async function status() {
   console.log(`\n${health.stdout}${health.stderr}`.trimEnd());
 }
 
-/** Converts the errors of a command with `-o json` to text. */
+/** Converts the JSON errors that a command prints with `-o json` to plain text. */
 function errorText(stderr) {
   const lines = stderr.trimEnd().split('\n');
   return lines
@@ -368,8 +368,8 @@ function table(rows) {
 }
 
 /**
- * Returns the first `max` lines of a list of partitions. Partitions of internal topics, such as `__groups`, are at the
- * end of the list.
+ * Returns the first `max` lines of a list of partitions. The function first moves the partitions of internal topics,
+ * such as `__groups`, to the end of the list.
  */
 function firstLines({ stdout, stderr }, max) {
   const isInternal = (line) => Number(line.startsWith('__'));
@@ -429,7 +429,7 @@ function logText(line) {
   const { level, time, node: _node, msg, ...facts } = JSON.parse(line);
   const written = Object.entries(facts).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
   const text = [time.slice(11, -1), level.padEnd(5), msg, '', ...written].join(' ').trimEnd();
-  // JSON does not escape these control characters, and a terminal would execute them.
+  // Replaces control characters that JSON does not escape, because a terminal would interpret them.
   return text.replaceAll(/[\u007F-\u009F\u202A-\u202E\u2066-\u2069]/g, '\uFFFD');
 }
 

@@ -3,11 +3,11 @@
  */
 
 /**
- * The start fails if the states of all nodes stay the same for this time. The whole start can take longer, for example
- * on a busy machine, or when large logs are recovered after a crash.
+ * The start fails if no node changes its state for this time. The whole start can take longer, for example on a busy
+ * machine, or when large logs are recovered after a crash.
  */
 const unchangedMsMax = 60_000;
-/** If all nodes are ready within this time, the function prints nothing. */
+/** If all nodes are ready within this time, `untilReady` prints nothing. */
 const reportAfterMs = 3_000;
 const reportIntervalMs = 2_000;
 const pollMs = 200;

@@ -1,6 +1,6 @@
 /**
- * Creates the entry points of the package, `odradek` and `odradek/testing`, from the declarations that the compiler has
- * written.
+ * Bundles the entry points of the package, `odradek` and `odradek/testing`. FOLDER must already contain the type
+ * declarations from the compiler.
  *
  *   node src/bundle-library.mjs FOLDER     writes FOLDER/index.js, FOLDER/testing/index.js and the code that both share
  *
@@ -19,8 +19,8 @@ const outdir = resolve(process.argv[2]);
 const { metafile } = await build({
   entryPoints: { index: join(source, 'index.ts'), 'testing/index': join(source, 'testing/index.ts') },
   outdir,
-  // Shared chunks are one folder below FOLDER, like `testing/index.js`. Both can therefore use the same relative paths
-  // to the package's files.
+  // Shared chunks are at the same folder depth as `testing/index.js`, so they can use the same relative paths to the
+  // package's files.
   chunkNames: 'shared/[name]-[hash]',
   bundle: true,
   splitting: true,

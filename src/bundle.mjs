@@ -22,7 +22,7 @@ const shared = {
   minifyWhitespace: true,
   legalComments: 'none',
 };
-// src/cli/chunk-loader.ts passes `programUrl`, the address of the program, to each chunk.
+// src/cli/chunk-loader.ts passes `programUrl`, the URL of the main file, to each chunk.
 const define = { 'import.meta.url': 'programUrl' };
 
 rmSync(outdir, { recursive: true, force: true });

@@ -1,8 +1,8 @@
 /**
- * Settings that both bundles share: which packages are bundled, and how.
+ * Settings for the bundles of the command and of the library: which packages are bundled, and how.
  *
  * The bundles contain the code of all packages that are written in JavaScript. npm therefore installs only packages
- * with native code and WebAssembly, which are the `dependencies` in package.json.
+ * with native code or WebAssembly. These are the `dependencies` in package.json.
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -22,8 +22,8 @@ const levelBinding = {
 };
 
 /**
- * Modules that a package loads at startup, although Odradek rarely or never needs them. `importer` is the package, and
- * `name` is the module. `call` is the only function of the module that the package uses.
+ * Modules that the bundle loads only on first use, because Odradek rarely or never needs them. `name` is the module,
+ * and `importer` is the package that imports it. `call` is the only function of the module that the package uses.
  */
 const lateModules = [
   { importer: '@grpc/grpc-js', name: '@grpc/proto-loader', call: 'loadSync' },

@@ -16,7 +16,7 @@ export const silentLog: EventLog = {
 const warningIntervalMs = 60_000;
 
 /**
- * Prints messages of the levels `info`, `warn` and `error` on stderr. It is for programs that have no event log. The
+ * Returns a log for programs that have no event log. It prints `info`, `warn` and `error` messages on stderr. The
  * client uses `info` only to report the end of an outage.
  */
 export function warningLog(): EventLog {

@@ -7,7 +7,7 @@ import { assert } from '../base/assert.ts';
 import { DurationHistogram } from '../base/metrics.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
-/** Node.js counts whole milliseconds, so a timer can fire too early. This constant is the maximum error. */
+/** Maximum time by which a timer can fire too early, because Node.js counts whole milliseconds. */
 const earlyMsMax = 1;
 /** The clock adds `earlyMsMax` to delays of at least this length, so that their timers never fire too early. */
 const longDelayMs = 20;

@@ -69,7 +69,8 @@ class PinoEventLog implements EventLog {
 }
 
 /**
- * Names of the fields that pino adds to each line. If a field of an event has the same name, the event log renames it.
+ * Names of the fields that pino adds to each line. If a field of an event has the same name, the event log renames the
+ * event's field.
  */
 const ownFields = new Set(['level', 'time', 'msg']);
 

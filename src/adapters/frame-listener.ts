@@ -382,8 +382,8 @@ class FrameStream implements AcceptedStream, Closable {
   }
 
   /**
-   * The handler has already received all complete frames, because the socket emits `end` only after all bytes were
-   * read.
+   * Tells the handler that the client has finished sending. The handler already has all complete frames, because the
+   * socket emits `end` only after all bytes were read.
    */
   #onPeerEnd(): void {
     if (this.#isOver || this.#hasEnded) return;
@@ -441,8 +441,9 @@ function wrongPortText(lengthBytes: number): string | undefined {
 const noBytes: Buffer = Buffer.alloc(0);
 const frameMemoryMin = 64 * 1024;
 /**
- * Limits the buffer of an incomplete frame to this multiple of the bytes that have arrived. Without this limit, a
- * client could send only the length of a large frame, and the listener would allocate memory for the whole frame.
+ * The buffer for an incomplete frame is at most this many times the size of the bytes received so far. Without this
+ * limit, a client could send only the length of a large frame, and the listener would allocate memory for the whole
+ * frame.
  */
 const frameMemoryFactor = 4;
 

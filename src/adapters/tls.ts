@@ -30,7 +30,7 @@ interface TlsAcceptorOptions {
    */
   readonly handshakesMax: number;
   readonly eventLog: EventLog;
-  /** `connection` is the TCP connection below the TLS socket. */
+  /** Called after a successful handshake. `connection` is the TCP connection below the TLS socket. */
   readonly onSecure: (socket: TLSSocket, identity: Identity, connection: Socket) => void;
   /**
    * Receives the connections of clients without TLS. If this function is undefined, the acceptor closes these
@@ -61,15 +61,15 @@ function helloBytes(received: Buffer): number | undefined {
 export class TlsAcceptor {
   readonly #options: TlsAcceptorOptions;
   readonly #server: Server;
-  /** The keys have the form `address:port`. */
+  /** Connections with an unfinished handshake, by `address:port`. */
   readonly #handshakes = new Map<string, Socket>();
-  /** The keys have the form `address:port`. */
+  /** Clients that have completed the handshake, by `address:port`. */
   readonly #clients = new Map<string, SecureClient>();
   /** Addresses of the clients without TLS, in the form `address:port`. */
   readonly #plaintext = new Set<string>();
   /**
-   * Handshakes that have not begun yet. Each function begins one handshake. The keys are the IP addresses of the
-   * clients.
+   * Handshakes that have not begun yet. Each entry is a function that begins one handshake. The keys are the clients'
+   * IP addresses.
    */
   readonly #waiting = new FairQueue<string, () => void>();
   #isBeginning = false;
@@ -155,8 +155,8 @@ export class TlsAcceptor {
 
   /**
    * A handshake needs milliseconds of processor time. The acceptor begins only one handshake in each iteration of the
-   * event loop. The node can therefore send its heartbeats even during a flood of handshakes. Clients from different
-   * addresses take turns.
+   * event loop. The node can therefore send its heartbeats even during a flood of handshakes. The client addresses are
+   * served in round-robin order.
    */
   #beginLater(address: string, begin: () => void): void {
     this.#waiting.add(address, begin);
@@ -174,8 +174,8 @@ export class TlsAcceptor {
 
   /**
    * Begins a handshake. If more than `begunMax` handshakes are waiting for the client's second message, the method
-   * closes the oldest connection. Without this limit, very many clients could send their second message at the same
-   * time and block the event loop.
+   * closes the oldest of these connections. Without this limit, very many clients could send their second message at
+   * the same time and block the event loop.
    */
   #begin(socket: Socket): void {
     this.#begun.add(socket);
@@ -307,8 +307,8 @@ export function hasLostCa(before: Uint8Array = noFile, after: Uint8Array = noFil
 const noFile = new Uint8Array(0);
 
 /**
- * Node.js puts a name in quotes if it contains special characters. This pattern therefore never splits a DNS name with
- * a comma into two names.
+ * Matches one subject alternative name. Node.js quotes a name that contains special characters, so a comma inside a DNS
+ * name never splits that name.
  */
 const alternativeName = /([\w ]+):("(?:[^"\\]|\\.)*"|[^",]*)(?:, |$)/y;
 
@@ -317,11 +317,12 @@ const noCertificateError = 'UNABLE_TO_GET_ISSUER_CERT';
 
 /**
  * Returns the certificate of the peer only if OpenSSL has verified it, because a malformed certificate can crash the
- * decoder of Node.js. The function avoids `getPeerX509Certificate`, which never frees the rest of the chain.
+ * decoder of Node.js. The function avoids `getPeerX509Certificate`, which never frees the other certificates of the
+ * chain.
  */
 export function verifiedCertificateOf(socket: TLSSocket): X509Certificate | undefined {
   if (!socket.authorized) return undefined;
-  // The result is null if the socket is closed.
+  // `getPeerCertificate` returns null if the socket is closed.
   const raw = (socket.getPeerCertificate() as { readonly raw?: Buffer } | null)?.raw;
   return raw === undefined ? undefined : new X509Certificate(raw);
 }

@@ -1,5 +1,5 @@
 /**
- * Verifies JSON Web Tokens (RFC 7519) of one issuer. Every minute, the node reads the issuer's public keys (RFC 7517)
+ * Verifies JSON Web Tokens (RFC 7519) from one issuer. Every minute, the node reads the issuer's public keys (RFC 7517)
  * from a file or a URL. A login never causes a request to the issuer, so an attacker cannot overload the issuer with
  * logins.
  */
@@ -69,7 +69,7 @@ interface IssuerKey {
 export class TokenIssuer implements TokenVerifier {
   readonly #options: TokenIssuerOptions;
   readonly #wallMs: () => number;
-  /** The map is indexed by the encoded public key. */
+  /** The issuer's keys, indexed by the encoded public key. */
   #keys: ReadonlyMap<string, IssuerKey> = new Map();
   #isReady = false;
   #timer: NodeJS.Timeout | undefined;

@@ -12,7 +12,7 @@ import type { NodeClock } from './clock.ts';
 
 /**
  * V8 collects garbage when the heap has grown by this number of bytes. Nodes with small memory limits use a lower
- * value. In measurements, a broker was no faster with more than 128 MiB, and slightly slower with 64 MiB.
+ * value. In measurements, values above 128 MiB did not make a broker faster, and 64 MiB made it slightly slower.
  */
 const roomBytesMax = 128 * 1024 * 1024;
 
@@ -20,8 +20,8 @@ const roomBytesMax = 128 * 1024 * 1024;
 export const heapGrowthBytes = (memoryBytesMax: number): number => Math.min(roomBytesMax, memoryBytesMax / 2);
 
 /**
- * V8 expects the growth as a percentage of the heap size. The heap size changes, so the caller must call this function
- * regularly.
+ * Sets how much the heap can grow before the next garbage collection. V8 expects a percentage of the heap size. That
+ * size changes, so call this function regularly.
  */
 export function setHeapGrowth(roomBytes: number): void {
   const percent = Math.floor((100 * roomBytes) / getHeapStatistics().used_heap_size);

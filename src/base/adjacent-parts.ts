@@ -1,6 +1,6 @@
 /**
- * Merges parts that follow each other in the same memory. Batches share one buffer if they arrived in one message or
- * were read from the disk together. Most batches can therefore be written or sent as one part.
+ * Merges byte arrays (parts) that follow each other in the same buffer. Batches share one buffer if they arrived in one
+ * message or were read from the disk together. Most batches can therefore be written or sent as one part.
  */
 export function mergeAdjacentParts(parts: readonly Uint8Array[]): readonly Uint8Array[] {
   const merged: Uint8Array[] = [];

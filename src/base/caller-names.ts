@@ -58,8 +58,9 @@ export const withCommandNames = replacer(
 const replaceForLibrary = replacer(entries.map(([name, { library }]) => [name, library]));
 
 /**
- * Replaces `odradek` in commands with `npx odradek`. In a project that uses the client library, the command `odradek`
- * is installed only in `node_modules`, so users need `npx` to run it.
+ * Adapts a message for the client library: replaces API names with library names, and the command `odradek` with
+ * `npx odradek`. In a project that uses the client library, the command `odradek` is installed only in `node_modules`,
+ * so users need `npx` to run it.
  */
 export function withLibraryNames(text: string): string {
   return replaceProgramName(replaceForLibrary(text), 'npx odradek');

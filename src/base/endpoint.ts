@@ -53,7 +53,10 @@ export function isLoopback({ host }: HostAndPort): boolean {
 const ipv6Groups = 8;
 const ipv6NetworkGroups = 4;
 
-/** A client can use every IPv6 address of its network, so limits apply to the first 64 bits of the address. */
+/**
+ * Returns the key for limits per client: an IPv4 address, or the first 64 bits of an IPv6 address. One client can use
+ * every IPv6 address of its network.
+ */
 export function networkOf(host: string): string {
   const address = host.replaceAll(/[[\]]/g, '');
   if (!address.includes(':') || address.startsWith('::ffff:')) return address;

@@ -42,7 +42,10 @@ export class EpochHistory {
     return this.#starts[countLeading(this.#starts, ({ start }) => start < end) - 1]?.epoch;
   }
 
-  /** Finds the largest epoch in this log that is at most `epoch`. Returns that epoch and its end offset (KIP-279). */
+  /**
+   * Finds the largest epoch in this log that is less than or equal to `epoch`. Returns that epoch and its end offset
+   * (KIP-279).
+   */
   endOf(epoch: LeaderEpoch, logEndOffset: Offset): EpochEnd | undefined {
     const count = countLeading(this.#starts, (start) => start.epoch <= epoch);
     const found = this.#starts[count - 1];

@@ -72,7 +72,7 @@ export function uniqueIdFromBytes(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** A group id has 1 to 255 characters, but no control characters. */
+/** A group id has 1 to 255 characters. Control characters are not allowed. */
 export type GroupId = Branded<string, 'GroupId'>;
 /** The consumer chooses its member id, so repeated join requests create only one member. */
 export type MemberId = Branded<string, 'MemberId'>;

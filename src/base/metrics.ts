@@ -225,7 +225,7 @@ export class MetricsPage {
     this.write('odradek_limit_reached_total', labels, reached);
   }
 
-  /** In the text, all lines of a metric follow each other, because the Prometheus format requires this order. */
+  /** Returns the page as text. The lines are grouped by metric, as the Prometheus format requires. */
   text(): string {
     const parts: string[] = [];
     for (const [name, { type, about }] of Object.entries(metricTable)) {

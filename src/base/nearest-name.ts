@@ -19,7 +19,10 @@ export function suggestion(written: string, known: Iterable<string>): string {
   return nearest === undefined ? '' : `; did you mean ${nearest}?`;
 }
 
-/** An edit inserts, deletes or replaces a character, or swaps two neighbouring characters. */
+/**
+ * Counts the edits that turn `left` into `right`. An edit inserts, deletes or replaces a character, or swaps two
+ * neighbouring characters.
+ */
 export function editDistance(left: string, right: string): number {
   let beforePrevious: number[] = [];
   let previous = Array.from({ length: right.length + 1 }, (_, column) => column);

@@ -31,7 +31,10 @@ export class PeerMemoryBudget {
     return this.#bytes;
   }
 
-  /** For the limit per connection, the metric shows only the connection with the highest usage. */
+  /**
+   * Writes the metrics of both limits. The metric of the limit per connection shows only the connection with the
+   * highest usage.
+   */
   write(page: MetricsPage, listener: string, what: 'arriving' | 'produce'): void {
     const { connectionBytesMax, listenerBytesMax } = this.#limits;
     const { byConnection, byListener } = this.refused;

@@ -84,7 +84,7 @@ export const indexZero = logIndex(0);
 
 /**
  * Specifies what the caller of an append waits for. With `durable`, the caller waits until the batches are durable.
- * With `written`, it waits until they are written. With `more`, it does not wait. It will soon append more batches, so
- * the log may delay the flush.
+ * With `written`, it waits until they are written. With `more`, the caller does not wait and will soon append more
+ * batches, so the log may delay the flush.
  */
 export type RequiredDurability = 'durable' | 'written' | 'more';

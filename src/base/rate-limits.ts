@@ -15,8 +15,8 @@ export class RateLimits {
 
   /**
    * Takes the tokens for one operation. `costMs` is the time in which the bucket regains these tokens. Returns the time
-   * until the bucket is full again. The result can exceed `rememberedMs`, but the bucket stores at most `rememberedMs`.
-   * This limits how long a large operation can delay later operations.
+   * until the bucket is full again. The returned time can exceed `rememberedMs`, but the time stored in the bucket
+   * cannot. A large operation therefore delays later operations by at most `rememberedMs`.
    */
   use(key: string, { costMs, nowMs, rememberedMs }: Readonly<Record<'costMs' | 'nowMs' | 'rememberedMs', number>>) {
     const usedMs = this.usedMs(key, nowMs) + costMs;

@@ -107,7 +107,7 @@ export class ComputationLimiter {
     this.#clock = clock;
   }
 
-  /** The limiter pauses before it runs the next computation, unless `compute` returns false. */
+  /** Runs `compute` when it is the turn of `owner`. Afterwards the limiter pauses, unless `compute` returned false. */
   async run<Value>(owner: string, compute: () => Value | Promise<Value>): Promise<Value> {
     const turn = this.#semaphore.acquire(owner);
     if (turn !== undefined) await turn;

@@ -33,7 +33,7 @@ export interface Status {
   readonly details: Uint8Array | undefined;
   /** True if there was no connection, so the server has certainly not received the call. */
   readonly isUnsent?: boolean;
-  /** True if the machine of the server has refused the connection, because no process listens on the port. */
+  /** True if the server's machine has refused the connection, because no process listens on the port. */
   readonly isPortClosed?: boolean;
 }
 

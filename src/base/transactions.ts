@@ -24,9 +24,10 @@ const endsMax = 1000;
 /**
  * Verifications of transactions (T5).
  *
- * A partition or a group must verify a transaction before it accepts the first records or offsets. The transaction
- * coordinator must confirm that the transaction is open. If a transaction of the same producer ends in the meantime,
- * the confirmation is no longer valid: the producer may already have another transaction.
+ * A partition or a group must verify a transaction before it accepts the transaction's first records or offsets. This
+ * means that the transaction coordinator must confirm that the transaction is open. If a transaction of the same
+ * producer ends in the meantime, the confirmation is no longer valid: the producer may already have another
+ * transaction.
  *
  * Each verification has a number. When a transaction ends, the number for new verifications increases. By comparing the
  * numbers, the broker can tell whether a transaction has ended since a verification began. The broker stores nothing
@@ -40,8 +41,8 @@ export class TransactionVerifications<Key> {
   readonly #ends = new Map<Key, number>();
   #last = 0;
   /**
-   * Verifications with a lower number are not valid for any producer. `#ends` has a limited size. When an entry is
-   * dropped from `#ends`, its number is stored here.
+   * Verifications with a number below this value are not valid for any producer. `#ends` has a limited size. When an
+   * entry is dropped from `#ends`, its number is stored here.
    */
   #validFrom = 0;
 

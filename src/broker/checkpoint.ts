@@ -1,7 +1,7 @@
 /**
  * Files that a broker writes for its next start: the high watermarks, a marker file after a clean shutdown, and the
- * boot id of the machine. With the boot id, the broker detects whether the machine has rebooted. The broker ignores a
- * damaged file, but its start is slower without the file.
+ * boot id of the machine. With the boot id, the broker detects whether the machine has rebooted. If one of these files
+ * is damaged, the broker ignores it and starts more slowly.
  */
 import { parseOffset, type Offset } from '../base/positions.ts';
 import type { Disk } from '../ports/disk.ts';
@@ -49,8 +49,8 @@ export class BrokerCheckpoint {
   }
 
   /**
-   * Call this method only when all logs are open and no log has lost records. If the boot id is the same at the next
-   * start, the broker assumes that the logs still contain all unflushed writes.
+   * Saves the boot id. Call this method only when all logs are open and no log has lost records. If the boot id is the
+   * same at the next start, the broker assumes that the logs still contain all unflushed writes.
    */
   async saveBootId(): Promise<void> {
     if (this.#isBootIdSaved || this.#bootId === undefined) return;
@@ -79,7 +79,7 @@ export class BrokerCheckpoint {
     this.#savedHighWatermarks = text;
   }
 
-  /** Call this method only when all logs are closed and flushed. */
+  /** Writes the marker file of a clean shutdown. Call this method only when all logs are closed and flushed. */
   saveCleanShutdown(): Promise<void> {
     return replaceFiles(this.#disk, this.#folder, [{ name: cleanShutdownFile, ownedBytes: new Uint8Array(0) }]);
   }

@@ -46,8 +46,8 @@ export class BrokerRemovedError extends FaultError {}
 
 const immediately: Schedule = { kind: 'now' };
 /**
- * Number of timer events per heartbeat interval. The number is higher during registration and shutdown, when the broker
- * must react quickly.
+ * Number of timer events per heartbeat interval. The higher number, `joining`, applies during registration and
+ * shutdown, when the broker must react quickly.
  */
 const ticksPerHeartbeat = { joining: 5, active: 1 };
 /**

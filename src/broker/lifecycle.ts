@@ -18,8 +18,8 @@ export interface BrokerTiming {
 }
 
 /**
- * Returns true if a later attempt to register can succeed. This is the case if the only obstacle is the session of an
- * earlier process with the same broker id.
+ * Returns true if a later attempt to register can succeed. This is the case if an earlier process with the same broker
+ * id still has a session.
  */
 export function isTemporaryRefusal(refusal: MetadataRefusal): boolean {
   return refusal.type === 'broker-id-in-use';
@@ -252,10 +252,7 @@ export class BrokerLifecycle implements StateMachine<BrokerLifecycleEvent, Broke
     }
   }
 
-  /**
-   * The metadata may already contain the registration of this process, so the broker registers only after it has
-   * received metadata.
-   */
+  /** The broker registers only after it has received metadata, because this process may already be registered. */
   #registerWhenDue(phase: Extract<Phase, { name: 'joining' }>): void {
     if (this.#revision === undefined || phase.isRequestPending || this.#nowMs < phase.dueMs) return;
     phase.isRequestPending = true;
@@ -275,8 +272,8 @@ export class BrokerLifecycle implements StateMachine<BrokerLifecycleEvent, Broke
       phase.isRequestPending = true;
       assert(this.#registration !== undefined, 'only a registered broker may transfer leaderships');
       const { brokerEpoch } = this.#registration;
-      // Clients know the incarnation, so they could guess this request id. They cannot use the id, because the API
-      // rejects request ids with a colon.
+      // Clients know the incarnation, so they could guess this request id. But a client cannot send this id, because
+      // the API rejects request ids with a colon.
       const requestId = `${this.#options.incarnation}:hand-over`;
       this.#effects.push({ type: 'transfer-leaderships', requestId, brokerEpoch });
     }

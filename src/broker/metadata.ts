@@ -52,8 +52,8 @@ export function findPartition(
 }
 
 /**
- * Returns the metadata revision in which the controller assigned the replica to this directory, or undefined if the
- * directory has no replica of the partition.
+ * Returns the metadata revision in which the controller assigned the replica to the given log directory, or undefined
+ * if the directory has no replica of the partition.
  */
 export function findPlacement(
   image: MetadataImage,
@@ -175,8 +175,8 @@ export function compactionPolicyOf(image: MetadataImage, key: TopicIdPartition):
 }
 
 /**
- * If all replicas lose power at the same time, at most this number of bytes is lost. With a larger limit, each flush
- * would take longer and delay other requests. A limit of 32 MiB caused delays of 250 ms.
+ * With `durability=replicated`, at most this number of bytes is lost if all replicas lose power at the same time. With
+ * a larger limit, each flush would take longer and delay other requests. A limit of 32 MiB caused delays of 250 ms.
  */
 const replicatedFlushBytes = 4 * 1024 * 1024;
 

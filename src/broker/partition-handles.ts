@@ -68,8 +68,8 @@ export type ProduceOutcome =
   | { readonly type: 'outcome-unknown'; readonly why: UnknownReason };
 
 /**
- * Limits the search for aborted transactions. The broker searches the log for transactions that are no longer in
- * memory.
+ * Limits the search for aborted transactions. This search reads the log to find aborted transactions that are no longer
+ * in memory.
  */
 export interface SearchLimit {
   /** Number of bytes that the search may still read. */
@@ -124,8 +124,8 @@ export type FetchOutcome =
 export type OffsetSpec =
   | { readonly type: 'earliest' }
   /**
-   * The high watermark. With `read-committed`, it is the last stable offset instead. A new consumer starts at this
-   * offset to read only new records.
+   * The high watermark, or the last stable offset with `read-committed`. A new consumer starts at this offset to read
+   * only new records.
    */
   | { readonly type: 'latest' }
   /**

@@ -27,10 +27,10 @@ export interface ProducerIdManagerOptions {
 
 const requestWaitMs = 5000;
 /**
- * The broker replaces its block of ids when the controller has allocated more than this number of newer ids. The ids of
- * an old block can be too low. When the producer table of a partition is full, the partition evicts a producer. After
- * that, the partition rejects new producers whose ids are lower than the evicted id. This constant is half the size of
- * the producer table.
+ * The broker replaces its block of ids when the controller has allocated more than this number of newer ids. Partitions
+ * could reject the low ids of an old block: when the producer table of a partition is full, the partition evicts a
+ * producer. From then on, it rejects new producers whose ids are lower than the evicted id. This constant is half the
+ * size of the producer table.
  */
 const newerIdsMax = 5_000;
 
@@ -61,8 +61,8 @@ export class ProducerIdManager {
 
   /**
    * Requests the first block of producer ids if the cluster has not assigned any ids yet. Call this method when a
-   * producer uses an id from an earlier cluster at the same address. Brokers accept this id only after the metadata
-   * contains a block with higher ids.
+   * producer uses an id from an earlier cluster at the same address. Brokers accept such an old id only after the
+   * metadata contains a block with higher ids.
    */
   allocateFirst(): void {
     if (this.#options.quorum.image.nextProducerId === 0) void this.#allocate();

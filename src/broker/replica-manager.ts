@@ -318,8 +318,8 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
   }
 
   /**
-   * If this broker leads a partition whose log is closed, the method reports the replica to the controller as failed.
-   * The controller may have elected this broker before the controller knew that the log was closed.
+   * Tells the controller that the replica has failed, if this broker is the leader and the log is closed. The
+   * controller may have elected this broker before the controller knew that the log was closed.
    */
   #resignClosedLog({ key }: HostedReplica): void {
     const { quorum, brokerId, controller } = this.#options;

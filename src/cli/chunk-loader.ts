@@ -34,7 +34,7 @@ const checksumBytes = 4;
 
 const folder = dirname(fileURLToPath(import.meta.url));
 const requirePackage = createRequire(import.meta.url);
-/** Only the first argument can be the command. Later arguments can contain a topic with the name `dev` or `server`. */
+/** Only the first argument can be the command. In later arguments, `dev` or `server` can be the name of a topic. */
 const isNode = ['dev', 'server'].includes(process.argv[2] ?? '');
 /** V8 accepts compiled code only from a process with the same flags, for example the same heap size. */
 const flags = crc32([...process.execArgv, process.env['NODE_OPTIONS']].join(' ')).toString(16);
@@ -83,8 +83,8 @@ function readBorrowed(path: string): Buffer {
 }
 
 /**
- * Returns the compiled code from a file. Returns undefined if the checksum of the file is wrong, because V8 itself does
- * not detect damaged code and would run it.
+ * Returns the compiled code from a file. Returns undefined if the checksum of the file is wrong. Without this check, V8
+ * would run damaged code.
  */
 function readCompiled(name: string): Buffer | undefined {
   try {

@@ -39,8 +39,9 @@ interface CallOptions {
 
 /**
  * Runs `work`, which makes admin calls. The client calls the nodes in the order of `--brokers`. If no node answers,
- * `callCluster` fails at once. If the quorum has no leader, a node answers with its local metadata. In that case,
- * `callCluster` warns that the metadata may be outdated. With `needsLeader`, `callCluster` waits for a leader instead.
+ * `callCluster` fails at once. If the quorum has no leader, a node answers from its own copy of the cluster metadata.
+ * In that case, `callCluster` warns that the metadata may be outdated. With `needsLeader`, `callCluster` waits for a
+ * leader instead.
  */
 export async function callCluster<Value>(
   context: CommandContext,
@@ -109,8 +110,8 @@ export function outageMsMaxOf({ options }: CommandContext, isFollowing: boolean)
 export function outageLog(terminal: Terminal): EventLog {
   const log: EventLog = {
     emit(level, sentence, facts = {}) {
-      // The command itself reports errors, missing records, and records that cannot be decoded. The log of the client
-      // library therefore omits these problems.
+      // The command itself reports errors, missing records, and records that cannot be decoded. This function therefore
+      // drops the client library's log messages about them.
       if (level === 'debug' || 'from' in facts || 'problem' in facts) return;
       const details = Object.entries(facts).map(([name, value]) => `${name}: ${String(value)}`);
       terminal.err(`${sentence}${details.length === 0 ? '' : ` (${details.join(', ')})`}\n`);
@@ -128,7 +129,7 @@ const wrongNodeHint = 'the node may run another release, or another program may 
 
 /**
  * Returns true if `brokers` contains only the ports of `make quorum`. In that case, the user can restart stopped nodes
- * with `make quorum`. For a cluster at other ports, `make quorum` would start a second cluster.
+ * with `make quorum`. If the cluster uses other ports, `make quorum` would start a second cluster.
  */
 export function isMakeQuorum({ brokers }: CommonOptions): boolean {
   return isOnThisMachine(brokers) && brokers.every((endpoint) => /:708[1-3]$/.test(endpoint));
@@ -160,12 +161,12 @@ const unknownOutcomeHint = 'the change may have taken effect: check the cluster 
  * command. If this timeout has expired, the hint recommends a longer timeout.
  */
 export function failureOf({ code, message, facts, mayHaveHappened }: OdradekError, options: CommonOptions): CliFailure {
-  // `facts.option` is the name of an option of the client library. Users of the command do not know this option, so the
-  // message does not contain its name.
+  // `facts.option` is the name of an option of the client library. The message omits this name, because users of the
+  // command do not know the library's options.
   const { option: _option, ...shownFacts } = facts;
   const { endpoint, method, reason: why } = facts;
   // A failed call of `LogService` does not mean that the whole cluster is unreachable. The client makes this call only
-  // after a node has sent the cluster metadata.
+  // after it has received the cluster metadata from a node.
   const isLeaderCall = String(method).startsWith('odradek.v1.LogService/');
   if (code === 'cannot-connect' && typeof why === 'string' && !isLeaderCall) return unreachable(why, options);
   if (code === 'unsupported-method')

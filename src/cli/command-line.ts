@@ -26,7 +26,7 @@ export async function runCommandLine(words: readonly string[], terminal: Termina
     if (failure === undefined) throw error;
     const exit = exitOf(failure.exit);
     // An error message of the API contains names of API fields. Only users of `odradek rpc` know these fields. For all
-    // other commands, `withOptionNames` replaces them with the names of command-line options.
+    // other commands, `withOptionNames` replaces the field names with the names of command-line options.
     const translated = command === 'odradek rpc' ? failure : withOptionNames(failure);
     terminal.err(renderFailure({ ...translated, exit }, wantsJson(words)));
     return exitCodes[exit];

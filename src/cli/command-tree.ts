@@ -892,7 +892,7 @@ async function withCluster(command: Command, terminal: Terminal, work: RemoteWor
 
 /**
  * Returns the action of a command that calls a cluster. The action calls the function `name` in `remote-commands.ts`.
- * It passes the values of `first`, followed by the arguments and options that the user typed.
+ * That function receives the context, the values in `first`, and then the arguments and options that the user typed.
  */
 function remoteAction(terminal: Terminal, name: keyof RemoteCommands, ...first: readonly unknown[]) {
   return (...values: unknown[]): Promise<void> =>

@@ -74,7 +74,7 @@ export function configsToSet(changes: readonly ConfigChange[]): ConfigsToSet {
   return Object.fromEntries(configs);
 }
 
-/** The cluster stores some Kafka configs only because Kafka tools expect to read them back. */
+/** Warns about Kafka configs that have no effect. The cluster stores them only because Kafka tools read them back. */
 export function warnIgnoredConfigs(terminal: Terminal, configs: ConfigsToSet): void {
   for (const [name, value] of Object.entries(configs))
     if (value !== null && kafkaConfigs.has(name)) terminal.err(`the Kafka config ${name} has no effect in Odradek\n`);
@@ -93,16 +93,16 @@ interface Confirmation<Reply> {
   readonly options: { readonly yes?: boolean; readonly dryRun?: boolean };
   readonly change: (validateOnly: boolean) => Promise<Reply>;
   /**
-   * Returns true if the change would have an effect. `reply` is the reply to the dry run. If the function returns
-   * false, the command does not ask for a confirmation. If `hasEffect` is undefined, the command always asks.
+   * Returns true if the change would have an effect. `reply` is the reply to the dry run. If `hasEffect` returns false,
+   * the command does not ask for a confirmation. If `hasEffect` is undefined, the command always asks.
    */
   readonly hasEffect?: (reply: Reply) => boolean;
 }
 
 /**
  * Asks the user for a confirmation before a change that can lose data. The function first makes a dry run, so the user
- * is never asked about an impossible change. If a script runs the command, the function makes the change without
- * asking.
+ * is never asked about a change that the cluster would reject. If a script runs the command, the function makes the
+ * change without asking.
  */
 export async function confirmChange<Reply>(terminal: Terminal, confirmation: Confirmation<Reply>): Promise<Reply> {
   const { action, name, options, change, hasEffect = () => true } = confirmation;

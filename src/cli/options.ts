@@ -31,7 +31,7 @@ export interface CommonOptions extends OutputOptions {
   /** TLS settings for connections to the nodes, or undefined for a cluster without TLS. */
   readonly tls?: ChannelTls | undefined;
   /**
-   * True if the user has chosen a cluster. If false, `brokers` contains the usual endpoints on this machine, and
+   * True if the user has chosen a cluster. If false, `brokers` contains the default endpoints on this machine, and
    * `findLocalCluster` searches for a cluster there.
    */
   readonly isClusterNamed?: boolean;
@@ -54,7 +54,7 @@ export interface WrittenOptions {
  * quorum`.
  */
 const localPorts = [7091, 7092, 7093, 7081, 7082, 7083];
-/** The API port in the settings that `odradek security` creates. */
+/** The API port in the node settings that `odradek security` generates. */
 export const secureApiPort = 7081;
 const localEndpoints = localPorts.map((port) => `127.0.0.1:${port}`);
 
@@ -68,14 +68,14 @@ export function readCommonOptions(written: WrittenOptions): CommonOptions {
     isClusterNamed: named !== undefined,
     output,
     timeoutMs: readTimeout(written.timeout ?? '5s'),
-    // A leader election takes less than the default of one minute, even on a busy machine.
+    // The default of one minute is long enough for a leader election, even on a busy machine.
     progressTimeoutMs: readTimeout(written.timeout ?? '1m'),
   };
 }
 
 /**
- * Combines the TLS settings of the options and of the context. The options take precedence. If the options contain no
- * CA, the CA of the context applies.
+ * Merges the TLS settings from the command-line options with those from the context. The options take precedence. If
+ * the options contain no CA, the CA of the context applies.
  */
 function tlsFrom(own: ChannelTls | undefined, ofContext: ChannelTls | undefined): ChannelTls | undefined {
   return own && ofContext ? { ...own, ca: own.ca ?? ofContext.ca } : (own ?? ofContext);
@@ -122,8 +122,9 @@ function readNamedCluster({ brokers, context }: WrittenOptions): NamedCluster | 
 }
 
 /**
- * Adds the credentials of the context `contextName` to `cluster`. The default is the current context, but only if it
- * contains all endpoints of `cluster`. Without this check, the command could send the password to the wrong cluster.
+ * Adds the credentials of the context `contextName` to `cluster`. Without `contextName`, the function uses the current
+ * context, but only if that context contains all endpoints of `cluster`. Without this check, the command could send the
+ * password to the wrong cluster.
  */
 function withCredentials(cluster: NamedCluster, contextName?: string): NamedCluster {
   const contexts = readContexts();

@@ -1,6 +1,6 @@
 /**
- * All commands that call a cluster, and the gRPC client that they use. One module contains all these commands.
- * Otherwise, the bundler would create dozens of small files, and the program would read them at every start.
+ * All commands that call a cluster, and the gRPC client that they use. If each command were imported separately, the
+ * bundler would create dozens of small files, and the program would read them at every start.
  */
 import { clientNetwork } from '../adapters/client-network.ts';
 import { NodeClock } from '../adapters/clock.ts';
@@ -107,7 +107,10 @@ export const remoteCommands = {
 
 export type RemoteCommands = typeof remoteCommands;
 
-/** Returns the names of all topics. The list is empty if no cluster answers or if several clusters answer. */
+/**
+ * Returns the names of all topics. The list is empty if no cluster answers or if the search for a local cluster finds
+ * several clusters.
+ */
 export async function topicNamesAt(terminal: Terminal, options: CommonOptions): Promise<readonly string[]> {
   return realContext(terminal, options).then(fetchTopicNames, () => []);
 }

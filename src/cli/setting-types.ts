@@ -1,7 +1,7 @@
 /**
  * Types of settings: each type reads a value from the YAML file, the environment or a flag. If the value is invalid,
- * the result contains the end of an error message. An example is "is not a duration" in "quorum.heartbeat is 5 parsecs,
- * which is not a duration".
+ * the result contains a reason, such as "is not a duration". The caller completes the error message: "quorum.heartbeat
+ * is 5 parsecs, which is not a duration".
  */
 import { findHostAndPort, isDialable } from '../base/endpoint.ts';
 import { ok, refused, type Result } from '../base/result.ts';
@@ -9,13 +9,13 @@ import { ok, refused, type Result } from '../base/result.ts';
 export type SettingText = string | number | boolean | readonly string[];
 
 export interface Setting<Value> {
-  /** Documentation for the YAML file. */
+  /** The comment for this setting in the example YAML file. */
   readonly about: string;
   /** The default value, in the format of the YAML file. */
   readonly written: SettingText;
   /** True if the value must not appear in any output. */
   readonly secret: boolean;
-  /** True for a deprecated setting. The setting still works, but the documentation does not contain it. */
+  /** True for a deprecated setting. The setting still works, but the documentation omits it. */
   readonly isFormer: boolean;
   read(written: SettingText): Result<Value, string>;
 }
@@ -35,7 +35,7 @@ function setting<Value>(description: Description, read: Setting<Value>['read']):
 export function text(description: Description): Setting<string> {
   return setting(description, (written) => {
     if (typeof written === 'object') return refused('is a list instead of a string');
-    // The value can be empty because of an unset shell variable. An empty path would mean the working directory.
+    // An unset shell variable gives an empty value. Reject it, because an empty path would mean the working directory.
     return written === '' ? refused('is empty') : ok(String(written));
   });
 }
@@ -84,7 +84,7 @@ interface QuantityKind extends Bounds {
   readonly what: string;
 }
 
-/** Rejects numbers without a unit, because 500 could mean seconds or milliseconds. */
+/** Reads a number with a unit. The unit is required, because 500 could mean seconds or milliseconds. */
 function quantity({ description, units, what, min, max }: QuantityKind): Setting<number> {
   return setting(description, (written) => {
     const [, digits = '', unit = ''] = /^(\d+(?:\.\d+)?)\s*([A-Za-z]+)$/.exec(String(written)) ?? [];

@@ -8,8 +8,8 @@ const signalNumbers = { SIGINT: 2, SIGTERM: 15 } as const;
 export type StopSignal = keyof typeof signalNumbers;
 
 /**
- * In a container, the main process needs a signal handler from the start. That process has id 1, and Linux ignores a
- * signal to process 1 if the process has no handler for it.
+ * Installs the signal handlers immediately. In a container, the main process has PID 1, and Linux ignores a signal to
+ * PID 1 if that process has no handler for it.
  */
 export class StopSignals {
   readonly #first: Promise<StopSignal>;

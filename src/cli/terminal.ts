@@ -9,9 +9,9 @@ import { replaceProgramName } from '../base/caller-names.ts';
 const newline = 0x0a;
 
 /**
- * Yields the lines of the input. If several lines end in one chunk, the function yields these lines in one list. If a
- * line is not valid UTF-8, it is yielded as a Buffer. `node:readline` cannot be used, because it also ends a line at a
- * carriage return or a Unicode line separator. These characters can be part of a record.
+ * Yields the lines of the input. All lines that end in the same chunk are yielded as one list. If a line is not valid
+ * UTF-8, it is yielded as a Buffer. `node:readline` cannot be used, because it also ends a line at a carriage return or
+ * a Unicode line separator. These characters can be part of a record.
  */
 export async function* pipedLines(chunks: AsyncIterable<Buffer>): AsyncGenerator<readonly (string | Buffer)[], void> {
   let incomplete: Buffer[] = [];
@@ -57,14 +57,14 @@ export interface ProgramLocation {
 }
 
 /**
- * If npm has started the program, `findProgramName` ignores this folder in the PATH. npm adds the folder for its child
- * processes, but the user's shell may not search it.
+ * If npm has started the program, `findProgramName` ignores this folder in the PATH. npm adds the folder to the PATH of
+ * its child processes, but the user's own PATH may not contain it.
  */
 const npmFolder = join('node_modules', '.bin');
 
 /**
- * Returns `odradek`, `npx odradek` or `node dist/bin/main.js`. Messages and help texts in the code contain `odradek`,
- * and the terminal replaces this word with the result.
+ * Returns the command that starts this program: `odradek`, `npx odradek` or `node dist/bin/main.js`. Messages and help
+ * texts in the code contain `odradek`, and the terminal replaces this word with the result.
  */
 export function findProgramName({
   program,
@@ -109,25 +109,28 @@ export interface Terminal {
   readonly canAsk: boolean;
   /** Writes to stdout. If stdout is a terminal, the method escapes control characters. */
   out(text: string | Uint8Array): void;
-  /**
-   * Writes a text with commands to stdout. In these commands, the method replaces `odradek` with the program's name.
-   */
+  /** Writes help text to stdout. In example commands, the method replaces `odradek` with the program's name. */
   outHelp(text: string): void;
   /** Writes a message to stderr. If the message contains commands, `odradek` is replaced by the program's name. */
   err(text: string): void;
   /** Writes a progress line. The next output replaces this line. */
   rewriteLine(text: string): void;
   clearScreen(): void;
-  /** After this call, the process continues even if its output cannot be written. Nodes use this method. */
+  /**
+   * After this call, the process continues even if its output cannot be written. Commands that run a node call this
+   * method.
+   */
   ignoreOutputErrors(): void;
-  /** If stdout cannot be written, the process waits for `cleanUp` before it ends. `cleanUp` needs a time limit. */
+  /**
+   * If stdout cannot be written, the process waits for `cleanUp` before it ends. `cleanUp` must have its own timeout.
+   */
   onOutputError(cleanUp: () => Promise<void>): void;
   /**
    * Waits until the output is written, and never resolves if stdout has failed. After a call of `ignoreOutputErrors`,
    * the method does not wait.
    */
   drain(): Promise<void>;
-  /** Returns a Buffer if the line is not valid UTF-8, and undefined at the end of the input. */
+  /** Reads one line. Returns a Buffer if the line is not valid UTF-8, and undefined at the end of the input. */
   readLine(prompt: string): Promise<string | Buffer | undefined>;
   /** Waits for at least one line. The result is undefined at the end of the input. */
   readLines(prompt: string): Promise<readonly (string | Buffer)[] | undefined>;
@@ -226,8 +229,8 @@ function outputErrorHandling(): Pick<Terminal, 'ignoreOutputErrors' | 'onOutputE
       for (const stream of [process.stdout, process.stderr])
         if (stream.writableLength > 0) await new Promise<void>((resolve) => void stream.write('', () => resolve()));
       // If stdout has failed, the handler of the event `error` ends the process with the right exit code. In that case,
-      // `drain` must never resolve, because its caller would end the process with a different exit code.
-      // Node.js sets `errored` before this event, and clears it afterwards.
+      // `drain` must never resolve, because its caller would end the process with a different exit code. Node.js sets
+      // `errored` before the `error` event and clears it afterwards, so both flags are checked.
       if (hasOutputFailed || process.stdout.errored !== null) await new Promise(() => {});
     },
   };

@@ -1,6 +1,7 @@
 /**
  * Converts data to YAML. The program loads this file only when a command prints YAML, because the YAML library makes
- * each start slower. This file is necessary because `import('yaml')` has no named exports in the bundle.
+ * each start slower. Callers cannot use `import('yaml')` directly, because that import has no named exports in the
+ * bundle.
  */
 import { stringify } from 'yaml';
 

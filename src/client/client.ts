@@ -24,11 +24,17 @@ import { isTypedTopic, type TypedTopic } from './topic.ts';
 import { TransactionSender, type Transaction } from './transaction.ts';
 
 export interface ClientOptions extends CallOptions {
-  /** Addresses of one or more nodes, each as host:port. The client asks them for the other nodes of the cluster. */
+  /**
+   * Addresses of one or more nodes, each as host:port. The client discovers the rest of the cluster through these
+   * nodes.
+   */
   readonly brokers: readonly string[];
   /** Name of the program. The brokers use this name in their logs, and show it as the client id of group members. */
   readonly clientId?: string;
-  /** Rack of the program. If this option is set, consumers read from a replica in the same rack where possible. */
+  /**
+   * The rack in which the program runs. If this option is set, consumers read from a replica in the same rack where
+   * possible.
+   */
   readonly rack?: string;
   /** The OpenTelemetry API, to trace records: `import * as telemetry from '@opentelemetry/api'`. */
   readonly telemetry?: Telemetry;
@@ -46,7 +52,7 @@ export function createContext(
   checkBrokers(brokers);
   const channels = new NodeChannels(ports.network, headersOf(options));
   const view = new ClusterView();
-  // A client starts with a random node, so that clients are spread over the nodes. The `odradek` command calls the
+  // A client first calls a random node, so that clients are spread over the nodes. The `odradek` command calls the
   // nodes in the order in which its user has listed them.
   const first = commandTimeoutMs === undefined ? ports.random.integerBelow(brokers.length) : 0;
   const nodes = new NodeSelector(brokers, () => view.endpoints, first);
@@ -64,8 +70,8 @@ export function closeConnections({ metadata, caller, channels }: ClientContext):
 
 const clientIdDefault = 'odradek-js';
 /**
- * Default timeout of `connect`. This time is long enough for a cluster to start, and short enough to report a wrong
- * address soon.
+ * Default timeout of `connect`. This time is long enough for a cluster to start, and short enough that the user soon
+ * learns about a wrong address.
  */
 const connectTimeoutMsDefault = 10_000;
 
@@ -153,7 +159,7 @@ export class OdradekClient implements AsyncDisposable {
     return MaterializedTopic.open({ clock, members, consume }, topic, options);
   }
 
-  /** Returns the calls that manage topics, offsets and the cluster. */
+  /** Returns an admin client, which manages topics, offsets and the cluster. */
   admin(): Admin {
     return new Admin(this.#context);
   }
@@ -183,8 +189,8 @@ export class OdradekClient implements AsyncDisposable {
 }
 
 /**
- * Creates an error without the property `cause`, so that Node.js prints only a few lines if the program does not catch
- * the error.
+ * Adds the broker addresses and a hint to a `cannot-connect` error. The new error has no `cause`, so Node.js prints
+ * only a few lines if the program does not catch the error.
  */
 function connectError(problem: unknown, brokers: readonly string[]): unknown {
   if (!(problem instanceof OdradekError) || problem.code !== 'cannot-connect') return problem;

@@ -117,7 +117,7 @@ export class ClusterCalls {
   }
 
   /**
-   * Calls one node. If `onOldMetadata` is set, the client accepts outdated metadata, but only after this node has
+   * Calls one node. If `onOldMetadata` is set, the client accepts outdated metadata from a node that has already
    * reported that the quorum has no leader.
    */
   async #callNode<Request, Reply>(call: NodeRequest<Request, Reply>): Promise<Result<Reply, OdradekError>> {
@@ -136,8 +136,8 @@ export class ClusterCalls {
   }
 
   /**
-   * Calls a method that sends several replies. The promise resolves after the last reply. After the first reply, the
-   * client calls no other node.
+   * Calls a method that sends several replies. The promise resolves after the last reply. If the call fails after the
+   * first reply, the client does not retry.
    */
   receive<Request, Reply>(
     call: NodeCall<Request, Reply>,
@@ -213,7 +213,7 @@ export class ClusterCalls {
       }
       nodes.switchFrom(endpoint);
       const { problem } = result;
-      // The metadata watch already logs an outage when no node answers. This code logs only other errors.
+      // Does not log `cannot-connect`, because the metadata watch already logs that outage.
       if (problem.code !== 'cannot-connect' && isRetriable(problem))
         this.#outages.onFailure(purpose, { purpose }, problem.message);
       return result;

@@ -64,8 +64,8 @@ export class ClusterView {
   #revision: LogIndex = indexZero;
   /**
    * Topics from the replies to metadata requests, with the metadata revision of each reply. A watch can later send
-   * metadata that is older than a reply. If a topic from the reply is missing in the older metadata, the client adds
-   * the topic from this map.
+   * metadata that is older than a reply. If the older metadata lacks one of these topics, the client restores the topic
+   * from this map.
    */
   readonly #repliedTopics = new Map<KnownTopic, LogIndex>();
 
@@ -137,7 +137,7 @@ export class ClusterView {
     this.#known.apply({ ...emptyUpdate, brokers, topics, removedTopicIds });
   }
 
-  /** Updates the leader of a partition. Returns true if the client did not know this leader yet. */
+  /** Updates the leader of a partition. Returns true if the hint has a newer leader epoch than the client knew. */
   onHint({ topicId, partition }: PartitionRef, { brokerId, leaderEpoch, endpoint }: LeaderHint): boolean {
     const topic = this.#known.topics.get(topicId);
     const known = topic?.partitions[partition];

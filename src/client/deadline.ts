@@ -36,8 +36,8 @@ const callTimeoutMsDefault = 30_000;
 /** Minimum remaining time for a new attempt. With less time, the node could not answer before the deadline. */
 const attemptMsMin = 20;
 /**
- * The client retries a rejected call that changes data only if at least this much time remains. If the timeout of the
- * call is shorter than 5 seconds, the minimum is a tenth of the timeout.
+ * Minimum remaining time for the retry of a change that a node has rejected. If the timeout of the call is shorter than
+ * 5 seconds, the minimum is a tenth of the timeout.
  */
 const changeMsMin = 500;
 
@@ -90,8 +90,8 @@ export class Deadline {
 
   /**
    * Returns an error if the call has timed out or was aborted, and undefined if the call can continue. `latest` is the
-   * error of the last attempt. The call also ends if a node has rejected a change shortly before the deadline. A new
-   * attempt could time out and leave the outcome of the change unknown.
+   * error of the last attempt. Also returns an error if a node has rejected a change shortly before the deadline,
+   * because a retry could time out with an unknown outcome.
    */
   findExpiry(latest?: OdradekError, isChange = false): OdradekError | undefined {
     const isLateChange = isChange && latest?.mayHaveHappened === false && this.remainingMs < this.#changeMsMin;

@@ -97,9 +97,8 @@ export function describeValue(value: unknown): string {
 }
 
 /**
- * Returns a hint if the address probably contains a wrong port, and otherwise an empty string. A server may accept the
- * connection, but require TLS or not speak HTTP/2. In both cases, the gRPC library reports only a failed connection or
- * a protocol error.
+ * Returns a hint if the address probably contains a wrong port, and otherwise an empty string. The hint also mentions
+ * TLS, because the gRPC library reports the same errors for a server that requires TLS and a server without HTTP/2.
  */
 export function wrongPortHint(reason: string, tlsHint = 'if the port is correct, the node may require TLS'): string {
   return /^Failed to connect|Protocol error/.test(reason)

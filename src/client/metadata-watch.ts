@@ -30,7 +30,10 @@ interface MetadataWatcherContext extends ClusterCallsContext {
 }
 
 interface TopicLookup {
-  /** Id of the topic. If the client has a different id for this topic name, it requests the latest metadata. */
+  /**
+   * Expected id of the topic. If the client knows a different id for this topic name, the client requests the latest
+   * metadata.
+   */
   readonly topicId?: TopicId;
   /** If true, the cluster creates a missing topic. Only producers and transactions set this option. */
   readonly createMissing?: boolean;
@@ -73,7 +76,7 @@ export class MetadataWatcher {
     return this.#context.view;
   }
 
-  /** The latest error while no node of the cluster responds. Otherwise, the value is undefined. */
+  /** The latest error if no node of the cluster responds, and undefined otherwise. */
   get outage(): OdradekError | undefined {
     return this.#isOutage ? this.#latest : undefined;
   }
@@ -174,7 +177,7 @@ export class MetadataWatcher {
     else if (this.view.onHint(place, hint)) this.#notify();
   }
 
-  /** Watches the metadata of the next node, because the metadata of the current node seems outdated. */
+  /** Moves the watch to the next node. Called when the current node's copy of the cluster metadata seems outdated. */
   refresh(): void {
     const watch = this.#watch;
     const { clock, nodes } = this.#context;
@@ -229,7 +232,8 @@ export class MetadataWatcher {
 
   #onMetadata(endpoint: string, change: MetadataChange): void {
     if (this.#watch !== undefined) this.#watch.hasReplied = true;
-    // A node with an empty data folder may never receive metadata. The timer then moves the watch to the next node.
+    // A node with an empty data folder may never receive metadata. In that case, `firstReplyTimer` moves the watch to
+    // the next node.
     const hasOtherNodes = this.#context.nodes.endpoints.length > 1;
     if (change.revision > indexZero || !hasOtherNodes) this.#watch?.firstReplyTimer.cancel();
     if (this.#isOutage) this.#context.eventLog.emit('info', 'a node of the cluster answers again', { endpoint });
@@ -241,8 +245,8 @@ export class MetadataWatcher {
   }
 
   /**
-   * Watches the metadata of the next node. When all nodes have failed, the client waits before each further attempt,
-   * with a growing delay.
+   * Moves the watch to the next node. When all nodes have failed, the client waits before each further attempt, with a
+   * growing delay.
    */
   #onFailed(endpoint: string, error: OdradekError): void {
     const { clock, eventLog, nodes, random } = this.#context;

@@ -9,7 +9,10 @@ import type { Channel, Network, OpenedStream } from '../ports/stream.ts';
 import { callUnary } from '../ports/unary.ts';
 import { errorOfStatus, unreadableReply, type FailedCall, type OdradekError } from './errors.ts';
 
-/** Each purpose has its own connection to a node, so that large batches do not delay small calls. */
+/**
+ * The client opens a separate connection to a node for each of these purposes, so that large batches do not delay small
+ * calls.
+ */
 type ChannelPurpose = 'calls' | 'produce' | 'fetch';
 
 export type MethodCodecs<Request, Reply> = readonly [Pick<Codec<Request>, 'encode'>, Pick<Codec<Reply>, 'decode'>];
@@ -87,7 +90,9 @@ export class NodeChannels {
     });
   }
 
-  /** Opens a stream to a node. The stream releases the flow-control credit of a message as soon as it arrives. */
+  /**
+   * Opens a stream to a node. The stream releases the flow-control credit of a message as soon as the message arrives.
+   */
   openStream({ endpoint, purpose, method, isCurrent, timeoutMs, ...on }: NodeStreamOptions): OpenedStream {
     const channel = this.#channelTo(endpoint, purpose);
     const options = { deadlineMs: timeoutMs, headers: this.#headers };

@@ -1,6 +1,7 @@
 /**
- * OpenTelemetry traces without a dependency on OpenTelemetry: the program passes the API to `connect({ telemetry })`.
- * The headers of a sent record contain the trace of its sender (`traceparent`), and the consumer continues this trace.
+ * OpenTelemetry traces without a dependency on OpenTelemetry: the program passes the package @opentelemetry/api to
+ * `connect({ telemetry })`. The headers of a sent record contain the sender's trace context (`traceparent`), and the
+ * consumer continues this trace.
  */
 import type { ConsumedRecord } from './consumer/record.ts';
 import { requestedPartition } from './producer/options.ts';
@@ -41,7 +42,7 @@ interface SpanOptions {
   readonly attributes?: Readonly<Record<string, string | number>>;
 }
 
-/** Creates a span for the record, and writes the trace of this span into the headers of the record. */
+/** Creates a span for the record, and writes the span's trace context into the headers of the record. */
 export function tracedSend<Written>(
   telemetry: Telemetry,
   topic: string,
@@ -88,7 +89,7 @@ function traceHeaders(telemetry: Telemetry, context: unknown): (record: RecordTo
   };
 }
 
-/** Calls `work` within the trace that the headers of the record contain. */
+/** Calls `work` in a span that continues the trace from the record's headers. */
 export function tracedProcess<Value>(
   telemetry: Telemetry,
   record: ConsumedRecord,

@@ -236,12 +236,12 @@ export interface TypedRecord<Key, Value> extends Omit<RecordToSend, 'key' | 'val
   readonly value: Value;
 }
 
-/** Every consumed record has this property, and `{ ...record }` copies it. */
+/** Marks a consumed record. `{ ...record }` copies the mark, so `checkRecord` can detect such a copy. */
 export const consumedMark: unique symbol = Symbol.for('odradek.consumed');
 
 /**
  * Throws an error if the record is not an object. A program in JavaScript can pass a string instead of a record by
- * mistake. Also rejects a copy `{ ...record }` of a consumed record that has lost its key or its headers.
+ * mistake. Also rejects a `{ ...record }` copy of a consumed record if the copy lacks `key` or `headers`.
  */
 export function checkRecord(given: unknown): void {
   const isObject = typeof given === 'object' && given !== null;

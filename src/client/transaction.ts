@@ -1,6 +1,6 @@
 /**
- * Transactions of the client library. The client collects the records and offsets of a transaction in memory. After the
- * program's function has ended, the client sends them in one request. An error in this function therefore leaves no
+ * Transactions of the client library. The client collects the records and offsets of a transaction in memory. It sends
+ * them in one request after the callback of `client.transaction` has ended. So an error in the callback leaves no
  * transaction open.
  *
  * If all records fit into one batch, and the transaction has no offsets, the client sends this batch in the same way as
@@ -29,7 +29,7 @@ import { checkPartition, readRecord, type ScratchRecord } from './producer/recor
 import { checkOffset, type PartitionName } from './topic-partition.ts';
 import { encoderOf, type RecordToSend, type TypedRecord, type TypedTopic } from './topic.ts';
 
-/** The object that `client.transaction` passes to the program's function. */
+/** The object that `client.transaction` passes to its callback. */
 export type Transaction = Pick<CollectedTransaction, 'send' | 'commit' | 'expectEnd'>;
 
 class CollectedTransaction {
@@ -38,7 +38,7 @@ class CollectedTransaction {
   readonly #consumed = new Map<Pick<Consumer, 'offsetsAfter'>, ConsumedRecord[]>();
   #isOver = false;
 
-  /** Adds a record. The client sends the record when the function of the transaction has ended. */
+  /** Adds a record. The client sends the record after the callback of `client.transaction` has ended. */
   send(topic: string, record: RecordToSend): void;
   send<Key, Value>(topic: TypedTopic<unknown, unknown, Key, Value>, record: TypedRecord<Key, Value>): void;
   send(topic: string | TypedTopic, record: RecordToSend): void {
@@ -51,8 +51,8 @@ class CollectedTransaction {
   }
 
   /**
-   * Adds records of a consumer to the transaction. If the transaction is committed, the consumer group continues after
-   * these records. If the transaction fails, the consumer reads the records again.
+   * Commits the offsets of consumed records as part of the transaction. If the transaction is committed, the consumer
+   * group continues after these records. If the transaction fails, the consumer reads the records again.
    */
   commit<Item extends ConsumedRecord>(consumer: Consumer<Item>, records: Item | readonly Item[]): void {
     this.#checkOpen();

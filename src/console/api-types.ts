@@ -1,6 +1,6 @@
 /**
  * The JSON form of the API messages that the pages use; `proto/odradek/v1` explains the fields. JSON omits fields with
- * default values, and contains 64-bit integers as strings.
+ * default values, and represents 64-bit integers as strings.
  */
 
 type Int64 = string;

@@ -29,8 +29,8 @@ export function call<Response>(method: string, request: object = {}, signal?: Ab
 }
 
 /**
- * Like `call`, but sends the page's timeout to the node. If a request has no timeout, the node delays its response by
- * at most 9 s.
+ * Like `call`, but for long polls: sends the page's timeout to the node. Without a timeout, the node ends a long poll
+ * after at most 9 s.
  */
 export function callDelayed<Response>(method: string, request: object, signal: AbortSignal): Promise<Response> {
   return callWith(method, request, { signal, headers: { 'connect-timeout-ms': `${responseMsMax}` } });
@@ -60,9 +60,9 @@ let newest = { revision: 0, seenMs: Number.NEGATIVE_INFINITY };
 const revisionWaitMs = 5_000;
 
 /**
- * The node may apply a change shortly after it has reported the change as committed. With this header, the node answers
- * only after it has applied the change. The page sends the header only for some seconds, because a new cluster at the
- * same address starts with lower revisions.
+ * The node may apply a change shortly after it has reported the change as committed. With the returned header, the node
+ * answers only after it has applied the change. The page sends the header only for some seconds, because a new cluster
+ * at the same address starts with lower revisions.
  */
 function revisionHeader(): object {
   const isRecent = performance.now() - newest.seenMs < revisionWaitMs;

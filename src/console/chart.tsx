@@ -34,7 +34,7 @@ interface ChartProps {
   /** Names of the series, at most two. All series have the same unit and scale. */
   readonly names: readonly string[];
   readonly format: (value: number) => string;
-  /** Minimum for the upper end of the scale. */
+  /** The y-axis reaches at least this value. */
   readonly scaleEndMin: number;
   readonly samples: readonly Sample[];
 }

@@ -208,8 +208,8 @@ interface InputProps {
   readonly name?: string;
   readonly type?: 'text' | 'number' | 'datetime-local' | 'search';
   /**
-   * Text of the field, if the page controls it. The page gets the new text when the user has left the field or pressed
-   * Enter.
+   * Text of the field, if the parent component stores the text. `onChange` gets the new text when the user has left the
+   * field or pressed Enter.
    */
   readonly value?: string | number;
   /** Initial text of a field in a dialog. */
@@ -276,7 +276,7 @@ export function SelectField({ label, name, value, options, onChange }: SelectPro
 interface TabsProps {
   readonly label: string;
   readonly current: string;
-  /** Text and address of each tab. */
+  /** Text and URL of each tab. */
   readonly tabs: Readonly<Record<string, { readonly text: string; readonly href: string }>>;
 }
 

@@ -17,7 +17,7 @@ export function withoutMethodHint(message: string): string {
 }
 
 /**
- * Returns the value of an integer field. JSON contains 64-bit integers as strings, and omits fields with the value 0.
+ * Returns the value of an integer field. JSON represents 64-bit integers as strings, and omits fields with the value 0.
  */
 export function int(value: string | number | undefined): number {
   return Number(value ?? 0);

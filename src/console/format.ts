@@ -48,7 +48,7 @@ const durationUnits = [
   { name: 's', lengthMs: 1000 },
 ];
 
-/** Returns at most two units, such as `2 h 5 min`. */
+/** Formats a duration with at most two units, such as `2 h 5 min`. */
 export function formatDuration(durationMs: number): string {
   const at = durationUnits.findIndex(({ lengthMs }) => durationMs >= lengthMs);
   const unit = durationUnits[at];

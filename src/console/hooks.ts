@@ -1,5 +1,5 @@
 /**
- * Hooks that several pages use: the address of the page, data that is loaded again at an interval, and actions.
+ * Hooks that several pages use: the URL of the page, data that is loaded again at an interval, and actions.
  */
 import { createContext } from 'preact';
 import { useCallback, useContext, useEffect, useRef, useState } from 'preact/hooks';
@@ -35,13 +35,16 @@ export function useSilentNodes(): readonly number[] {
 /** Interval between two requests for metadata if the page does not know when the metadata changes. */
 export const withoutRevisionMs = 10_000;
 
-/** Returns undefined before the first health response, and if the user has no permission for the health request. */
+/**
+ * Returns the metadata revision from the latest health response. Returns undefined if no response has arrived yet, or
+ * if the health request is denied.
+ */
 export function useMetadataRevision(): string | undefined {
   const { value, error } = useConsole().health;
   return isPermissionDenied(error) ? undefined : value?.metadataRevision;
 }
 
-/** `history.replaceState` causes no event, so `setQuery` sends this event. */
+/** `history.replaceState` causes no event, so `setQuery` dispatches this custom event. */
 const addressChanged = 'addresschanged';
 
 export function useAddress(): PageAddress {
@@ -50,7 +53,7 @@ export function useAddress(): PageAddress {
     const update = (): void => setHash(location.hash);
     addEventListener('hashchange', update);
     addEventListener(addressChanged, update);
-    // This effect runs after the first paint, so the address may already have changed.
+    // This effect runs after the first paint, so the URL may already have changed.
     update();
     return () => {
       removeEventListener('hashchange', update);
@@ -60,7 +63,7 @@ export function useAddress(): PageAddress {
   return parseAddress(hash);
 }
 
-/** Changes some parameters of the address without a new entry in the history of the browser. */
+/** Changes query parameters of the URL without adding an entry to the browser history. */
 export function setQuery(changes: Readonly<Record<string, string | undefined>>): void {
   const { path, query } = parseAddress(location.hash);
   history.replaceState(null, '', addressOf(path, { ...query, ...changes }));
@@ -115,7 +118,7 @@ function isUserIdle(): boolean {
   return performance.now() - lastInputMs > idleAfterMs;
 }
 
-/** Must be called once when the console starts. */
+/** Tracks input to detect an idle user. Call this function once when the console starts. */
 export function listenForInput(): void {
   const onInput = (): void => {
     const wasIdle = isUserIdle();

@@ -51,7 +51,7 @@ export async function loadMessages(
 
 const completeMsMax = 60_000;
 
-/** Loads the message again if its longest fields were truncated. */
+/** Returns the complete message. If fields of `message` were truncated, the function loads the message again. */
 export async function loadComplete(topic: string, message: Message): Promise<Message> {
   const { partition, offset, completeBytes } = message;
   if (completeBytes === undefined) return message;

@@ -31,7 +31,8 @@ const pages = {
 
 /**
  * Pages that show the state of the brokers keep the health request open until the metadata changes. On other pages, the
- * health request returns at once, because a browser can send only a few HTTP/1.1 requests to a node at the same time.
+ * health request returns at once. This frees a connection, because a browser can send only a few HTTP/1.1 requests to a
+ * node at the same time.
  */
 const healthOptions = {
   withBrokers: { everyMs: 250, isDelayed: true },

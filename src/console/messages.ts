@@ -5,7 +5,7 @@ import type { ReadRecord } from './api-types.ts';
 import { int } from './connect.ts';
 import { shellWord } from './format.ts';
 
-/** A key, a value or the value of a header. Bytes are base64, as in JSON messages. */
+/** A message key, a message value or a header value. Binary data is encoded as base64, as in the JSON API. */
 export type Payload = { readonly text: string } | { readonly base64: string };
 
 export interface Message {
@@ -195,7 +195,7 @@ interface MergeOptions {
 
 /**
  * Sorts messages by time. If a partition is only partly loaded, the merged list ends at the last loaded message of that
- * partition. The list also omits later messages of the other partitions, to avoid gaps.
+ * partition. Otherwise, the rest of the list could have gaps.
  */
 export function mergePartitions(messages: readonly Message[], { countEach, isNewest }: MergeOptions): MergedMessages {
   const direction = isNewest ? -1 : 1;

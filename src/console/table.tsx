@@ -26,7 +26,7 @@ interface TableProps<Row> {
   readonly keyOf: (row: Row) => string | number;
   /** The table shows this text if it has no rows. The text tells the user the next step. */
   readonly whenEmpty: ComponentChildren;
-  /** Returns the details that the table shows below a row. They are as wide as the whole table. */
+  /** Returns the details that the table shows below a row. The details are as wide as the whole table. */
   readonly detailsOf?: (row: Row, columnCount: number) => ComponentChildren;
 }
 

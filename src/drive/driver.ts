@@ -63,7 +63,7 @@ export interface DriverLimits {
   /**
    * Limit for the number of running and waiting effects, in all queues together. At this limit, newly submitted events
    * wait until an effect has ended. The core still gets the results of effects, and may return new effects for these
-   * results. The driver therefore accepts up to twice this limit. A higher number indicates a bug in the core.
+   * results. The driver therefore accepts up to twice this limit. More effects than that indicate a bug in the core.
    */
   readonly effectsInFlightMax: number;
   /** Maximum number of steps before the driver yields to the event loop. */

@@ -109,8 +109,8 @@ export const assignByRack: Assignor = (assignees) => {
 
 /**
  * Moves partitions to members that have a replica of the partition in their own rack. Returns false if no partition has
- * moved. Every move increases the number of partitions with a replica in their owner's rack. This number is limited, so
- * the caller's loop always ends.
+ * moved. Every move increases the number of partitions with a replica in their owner's rack. This number cannot exceed
+ * the partition count, so the caller's loop always ends.
  */
 function preferNearReplicas(builder: AssignmentBuilder): boolean {
   let hasMoved = false;
@@ -140,7 +140,7 @@ function keepPrevious(builder: AssignmentBuilder): void {
   }
 }
 
-/** Returns false if no move improves the balance. */
+/** Moves one partition to a member with fewer partitions. Returns false if no move improves the balance. */
 function balance(builder: AssignmentBuilder): boolean {
   const { count: least } = builder.members.length === 0 ? { count: 0 } : leastLoaded(builder.members);
   const fullest = builder.members
@@ -160,8 +160,8 @@ function balance(builder: AssignmentBuilder): boolean {
 
 /**
  * Gives a partition to a member that has a replica of the partition in its own rack. If this member has at least as
- * many partitions as the current owner, the two members swap partitions. The partition that the member gives away must
- * not change from an owner with a replica in its rack to an owner without one.
+ * many partitions as the current owner, the two members swap partitions. The member gives away a partition with a
+ * replica in its rack only if the receiver's rack also has a replica.
  */
 function moveToNearReplica(
   builder: AssignmentBuilder,

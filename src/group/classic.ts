@@ -32,7 +32,9 @@ export interface ClassicContext {
   readonly limits: GroupLimits;
 }
 
-/** An answer to a client. The coordinator sends the answer when all decisions in the answer are committed. */
+/**
+ * An answer to a client. The coordinator sends the answer when the state changes that the answer reports are committed.
+ */
 export interface ClassicAnswer {
   readonly callId: number;
   readonly groupId: GroupId;
@@ -297,8 +299,8 @@ export class ClassicGroups {
     if (this.isRebalancing(groupId) || classic.phase !== 'stable' || !keepsProtocol)
       return this.#addJoin(callId, newMemberId, command, context);
     const generation = generationFor(next, newMemberId);
-    // A client without KIP-814 computes a new assignment whenever it is the leader. To prevent that, the answer names
-    // the previous member id as the leader.
+    // A client that does not support KIP-814 computes a new assignment whenever it is the leader. To prevent a new
+    // assignment, the answer names the previous member id as the leader.
     const isHidden = leader === newMemberId && !canSkipAssignment;
     const answer = isHidden ? { ...generation, leader: previousId, members: [] } : generation;
     return this.#answer({ callId, groupId, memberId: newMemberId }, ok(answer));

@@ -92,8 +92,8 @@ export interface JoinClassic extends Omit<ClassicMember, 'ownedAssignment'> {
   readonly memberId: MemberId | undefined;
   readonly newMemberId: MemberId;
   /**
-   * If true, a member without an id first gets only a member id, and joins the group with a second request. So if the
-   * first response is lost, the group does not contain an unused member.
+   * If true, a member without an id first gets only a member id, and joins the group with a second request. If the
+   * first response is lost, the group then has no member whose id no client knows.
    */
   readonly joinsWithId: boolean;
   /** False if the client always computes a new assignment when it is the leader. */
@@ -153,7 +153,7 @@ export interface CommitOffsets {
    */
   readonly member: CommittingMember | undefined;
   readonly offsets: readonly OffsetToCommit[];
-  /** True if `offsets` contains a partition that is not in the metadata of this broker. */
+  /** True if `offsets` contains a partition that is not in this broker's copy of the cluster metadata. */
   readonly hasUnknownPartition?: boolean;
 }
 
@@ -163,12 +163,12 @@ export interface CommitInTransaction extends Omit<CommitOffsets, 'type'> {
   readonly producerId: ProducerId;
   readonly producerEpoch: number;
   /**
-   * This field is undefined in the first attempt. The group may reject that attempt with `unverified-transaction`. In
-   * that case, the broker asks the transaction coordinator whether the transaction is open. Then the broker repeats the
-   * request with the confirmed transaction.
+   * This field is undefined in the first attempt. The group coordinator may reject that attempt with
+   * `unverified-transaction`. In that case, the broker asks the transaction coordinator whether the transaction is
+   * open. Then the broker repeats the request with the confirmed transaction.
    */
   readonly verified: { readonly verification: number; readonly transaction: number } | undefined;
-  /** If true, the group needs `verified` even if it already has offsets of the transaction. */
+  /** If true, the coordinator requires `verified` even if the group already has offsets from this transaction. */
   readonly isOwnerUnverified?: boolean;
   /** True if this request also adds the group to the transaction of the producer (KIP-890). */
   readonly addsGroup?: boolean;

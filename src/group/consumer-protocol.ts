@@ -7,19 +7,19 @@ import { partitionSetOf, type PartitionSet } from './topics.ts';
 
 export const consumerProtocolType = 'consumer';
 
-/** Returns undefined if the bytes are invalid. */
+/** Returns the topic names in a subscription, or undefined if the bytes are invalid. */
 export function topicsOfSubscription(subscription: Uint8Array): readonly string[] | undefined {
   return readTopics(subscription, () => [])?.map(({ topic }) => topic);
 }
 
-/** Returns undefined if the bytes are invalid. */
+/** Returns the topic names in an assignment, or undefined if the bytes are invalid. */
 export function topicsOfAssignment(assignment: Uint8Array): readonly string[] | undefined {
   return readTopics(assignment, readPartitionNumbers)?.map(({ topic }) => topic);
 }
 
 /**
- * Omits partitions of unknown topics and negative partition numbers. If the bytes are invalid, the function returns no
- * partitions.
+ * Returns the partitions in an assignment, or an empty set if the bytes are invalid. Skips unknown topics and negative
+ * partition numbers.
  */
 export function partitionsOfAssignment(
   assignment: Uint8Array,

@@ -95,8 +95,8 @@ function repairPartialWrites(edit: GroupEdit, wallMs: number): void {
 }
 
 /**
- * G2: if two members own the same partition, the later owner (by epoch) loses it. This is safe, because the later owner
- * does not know yet that it owns the partition.
+ * G2: if two members own the same partition, the member that got it in the later epoch loses it. This is safe, because
+ * the later owner does not know yet that it owns the partition.
  */
 function repairOwners(edit: GroupEdit, { groupId, members }: Group): void {
   const firstEpochs = new Map<string, number>();
@@ -150,8 +150,8 @@ const classicTypes: ReadonlySet<GroupCommand['type']> = new Set<ClassicCommand['
 /**
  * The coordinator decides each request immediately, based on a table that includes uncommitted decisions. The
  * coordinator responds when its decision is committed (G6). If the log rejects a write, the coordinator reverts the
- * decisions in this write and all decisions after them. The coordinator completes a write before it returns offsets.
- * This write fails if another broker has taken over. So the coordinator never returns outdated offsets (G10).
+ * decisions in this write and all decisions after them. The coordinator never returns outdated offsets (G10): it first
+ * completes a write, which fails if another broker has become the leader.
  */
 export class GroupCoordinator implements StateMachine<CoordinatorEvent, CoordinatorEffect> {
   readonly #table: GroupTable;
@@ -478,8 +478,8 @@ export class GroupCoordinator implements StateMachine<CoordinatorEvent, Coordina
         const member = { groupId, memberId };
         const status = this.#liveness.check(member, timeouts, nowMs);
         if (status === 'expired') expired.push(memberId);
-        // If this broker crashes during the next write, the log may get the new lease but miss the removal of the
-        // expired members. The lease therefore also lists the expired members.
+        // If this broker crashes during the next write, the log may contain the new lease but not the records that
+        // remove the expired members. The lease therefore also lists the expired members.
         if (status !== 'active') idle.push({ ...member, lastHeartbeatMs: this.#liveness.lastHeartbeatMs(member) });
       };
       for (const [memberId, timeouts] of members) check(memberId, timeouts);

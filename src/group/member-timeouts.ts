@@ -67,8 +67,8 @@ const idleMsMin = 200;
  */
 const rejoinMsMin = 500;
 /**
- * A coordinator of an earlier release writes no lease. After it is replaced, it can still answer heartbeats for one
- * third of a session timeout.
+ * A coordinator that runs an earlier release writes no lease. After another broker takes over, that coordinator can
+ * still answer heartbeats for one third of a session timeout.
  */
 const previousLeasesPerSession = 3;
 
@@ -129,8 +129,9 @@ export class MemberLiveness {
 
   /**
    * If the process of this broker was paused, the method extends all sessions by the length of the pause. The broker
-   * could not receive heartbeats while it was paused. A heartbeat after the pause must not be moved into the future.
-   * This case is common, because a coordinator without groups gets no ticks, which looks like a long pause.
+   * could not receive heartbeats while it was paused. The adjusted heartbeat time is never later than `nowMs`. This
+   * limit is often needed: a coordinator without groups gets no ticks, so its first heartbeat seems to follow a long
+   * pause.
    */
   excludeProcessPause(nowMs: number, pauseMsMin: number): void {
     const pausedMs = nowMs - (this.#tickedMs ?? nowMs);

@@ -197,7 +197,10 @@ function checkLimits(
   return undefined;
 }
 
-/** An additional topic or pattern needs memory even if its name is short, because it adds partitions to the group. */
+/**
+ * Rejects a new member or a larger subscription if the state has reached its size limit. Any new topic or pattern
+ * counts as growth, because it adds partitions to the group.
+ */
 function checkGrowth(
   { table }: GroupEdit,
   { previous, spec }: { previous: MemberSpec | undefined; spec: MemberSpec },

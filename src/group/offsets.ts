@@ -218,8 +218,9 @@ function partitionsOf(offsets: readonly OffsetToCommit[]): PartitionSet {
 }
 
 /**
- * Removes the offsets of the partitions from all open transactions, because a later commit or deletion overrides them.
- * Call it only once per command: it copies the offsets of each changed transaction, and the edit keeps every copy.
+ * Removes the offsets of these partitions from all open transactions, because a later commit or deletion overrides
+ * those offsets. Call this function only once per command: it copies the offsets of each changed transaction, and the
+ * edit keeps every copy.
  */
 function dropFromTransactions(edit: GroupEdit, groupId: GroupId, partitions: PartitionSet): void {
   for (const [producerId, pending] of edit.table.get(groupId)?.transactions ?? []) {
@@ -249,7 +250,10 @@ export function putOffset(
   return 'committed';
 }
 
-/** Even a full coordinator accepts an offset that replaces an earlier offset, unless the new note is longer. */
+/**
+ * Checks a commit against the size limits. Even at `stateBytesMax`, a commit may replace an existing offset, unless the
+ * new note is longer.
+ */
 export function checkOffsetLimits(
   { table }: GroupEdit,
   { groupId, offsets }: Pick<CommitOffsets, 'groupId' | 'offsets'>,

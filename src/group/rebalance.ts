@@ -100,7 +100,8 @@ export function reconcile(edit: GroupEdit, groupId: GroupId, memberId: MemberId)
   const epoch = group.state?.epoch ?? member.epoch;
   const revoking = difference(member.owned, member.target);
   if (revoking.size > 0) {
-    // With a new epoch, the coordinator cannot mistake an earlier heartbeat for the confirmation of this revocation.
+    // Each revocation uses a new epoch, so that the coordinator cannot mistake an earlier heartbeat for the
+    // confirmation of this revocation.
     assert(
       epoch > member.epoch,
       'G4: the epoch that revokes a partition must be higher than the epoch that assigned it',

@@ -90,8 +90,8 @@ export interface LeaseEntry {
 
 /**
  * Tells the next coordinator how long each member has been idle, so that the session timers do not restart. The lease
- * contains durations instead of points in time, because the clocks of two brokers show different times. The lease is
- * valid only for the next coordinator that writes to the log.
+ * contains durations instead of points in time, because the clocks of two brokers show different times. The lease
+ * becomes invalid when a later coordinator writes to the log.
  */
 export interface CoordinatorLease {
   /** How long after a write the coordinator answers heartbeats without writing again. */
@@ -161,7 +161,7 @@ export interface ClassicMember {
 
 export interface ClassicProtocol {
   readonly name: string;
-  /** Subscription of a consumer; other programs store other data in this field. */
+  /** For a consumer, its subscription. Other types of members, such as `connect`, store their own data here. */
   readonly ownedMetadata: Uint8Array;
 }
 
@@ -212,7 +212,7 @@ export interface CommittedOffset {
   readonly by: NumberedCommit | undefined;
 }
 
-/** With this number, the coordinator detects a retry that arrives after a later commit. */
+/** Identifies a commit. With the commit number, the coordinator detects a retry that arrives after a later commit. */
 export interface NumberedCommit {
   readonly memberId: MemberId;
   readonly number: number;

@@ -146,8 +146,8 @@ export class GroupEdit {
   }
 
   /**
-   * The record of a new group comes first, and the record of a deleted group comes last. With this order, a crash
-   * during the write never leaves members or offsets without a group.
+   * Returns the records to write. A record that creates a group comes first, and a record that deletes a group comes
+   * last. With this order, a crash during the write never leaves members or offsets without a group.
    */
   get records(): readonly GroupRecord[] {
     return [...this.#records.values()].sort((left, right) => rankOf(left) - rankOf(right));

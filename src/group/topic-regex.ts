@@ -41,15 +41,22 @@ const nestingMax = 100;
 const repetitionsMax = 1_000;
 const knownPositionsMax = 1_000;
 
-/** One `TopicRegex` can visit `atStart` states, and `perCharacter` more for each character of a name. */
+/**
+ * One `TopicRegex` may visit `atStart` states in total, plus `perCharacter` states for each character that it reads.
+ */
 interface WorkLimit {
   readonly atStart: number;
   readonly perCharacter: number;
 }
 
-/** A list of a hundred parts such as `.*orders.*` stays below this limit for any names, so no topic is lost. */
+/**
+ * Even with 100 alternatives such as `.*orders.*`, an expression stays below this limit and misses no matching topic.
+ */
 const subscriptionLimit: WorkLimit = { atStart: 500_000, perCharacter: 1_000 };
-/** For requests that can fail with an error, and whose names the client may have chosen. */
+/**
+ * A stricter limit for requests such as ListTransactions, which can return an error. Clients may choose the tested
+ * names.
+ */
 export const requestLimit: WorkLimit = { atStart: 500_000, perCharacter: 0 };
 
 const isWord = (character: string): boolean => /^\w$/.test(character);
@@ -139,7 +146,8 @@ class Parser {
     return (next) =>
       parts.reduceRight((following, part) => {
         const first = part(following);
-        // An empty part such as `()` or `a{0}` creates no state, but each repetition of it still costs time.
+        // An empty part such as `()` or `a{0}` creates no state, but each repetition of it still costs time, so the
+        // part counts towards `sizeMax`.
         if (first === following) this.#nextId();
         return first;
       }, next);

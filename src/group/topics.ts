@@ -103,7 +103,8 @@ export function matchTopics(view: TopicsView, subscription: readonly string[]): 
         if (parsed.ok && parsed.value.matches(topic.name)) matches.set(topic.name, topic);
       };
       for (const topic of view.all()) addIfMatching(topic);
-      // An expression such as `.*` does not match internal topics, because most programs cannot read their records.
+      // An internal topic matches only if the expression contains its name, because most applications cannot read its
+      // records.
       for (const topic of view.internal()) if (regex.includes(topic.name)) addIfMatching(topic);
     } else if (isPattern(name)) {
       for (const topic of view.all()) if (matchesPattern(topic.name, name)) matches.set(topic.name, topic);

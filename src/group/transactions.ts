@@ -1,5 +1,5 @@
 /**
- * Offsets in transactions. The offsets of an open transaction wait in the state of the group. The group commits them
+ * Offsets in transactions. The group state stores the offsets of an open transaction. The group commits these offsets
  * when the transaction is committed (T1).
  */
 import type { GroupId, ProducerId } from '../base/ids.ts';

@@ -132,7 +132,7 @@ async function describeProducers(
     for (const partitionIndex of partitionIndexes) {
       const found = findProducers(call, name, partitionIndex);
       const activeProducers = found.ok ? await producerRows(call, found.value) : [];
-      // Clients look up the partition's leader again after NOT_LEADER_OR_FOLLOWER, but not after NOT_CONTROLLER.
+      // `errorFields` can return NOT_CONTROLLER, but clients need NOT_LEADER_OR_FOLLOWER to look up the leader again.
       const errorCode = found.ok ? kafkaErrors.none : kafkaErrorCode(found.problem.error);
       partitions.push({ partitionIndex, ...errorFields(found), errorCode, activeProducers });
     }
@@ -160,7 +160,7 @@ function findProducers(
 async function producerRows(call: KafkaCall, handle: PartitionHandle): Promise<ProducerRow['activeProducers']> {
   const { producers } = handle;
   const rows = [];
-  // The last producers in the list have written the latest batches.
+  // Only the last producers in the list get a timestamp, because they have written most recently.
   for (const [at, { producerId, producerEpoch, batches }] of producers.entries()) {
     const last = batches.at(-1);
     const isTimed = last !== undefined && at >= producers.length - timedProducersMax;

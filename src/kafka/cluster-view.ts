@@ -19,7 +19,10 @@ export function nameFromKafka(name: string): string {
   return namesFromKafka.get(name) ?? name;
 }
 
-/** An internal topic has a different name in the Kafka API. Returns true if the prefix matches only that Kafka name. */
+/**
+ * Returns true if the prefix matches the name that Kafka clients see for an internal topic, but not the topic's real
+ * name.
+ */
 export function selectsOnlyKafkaName(prefix: string): boolean {
   return Array.from(internalNamesInKafka).some(
     ([name, inKafka]) => inKafka.startsWith(prefix) && !name.startsWith(prefix),

@@ -316,8 +316,9 @@ function arrayCodec(type: ScalarType | Fields, context: FieldContext, isNullable
 }
 
 /**
- * A struct in an array. A struct can contain a name and a list, such as a topic name and its partitions. The decoder
- * passes each string field and the number of list elements to `checkName`, which limits the elements of long names.
+ * Returns the codec for a struct in an array. A struct can contain a name and a list, such as a topic name and its
+ * partitions. The decoder passes each string field and the number of list elements to `checkName`, which limits the
+ * elements of long names.
  */
 function elementCodec(fields: Fields, context: FieldContext): Codec {
   const struct = structCodec(fields, context);

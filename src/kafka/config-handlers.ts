@@ -84,7 +84,7 @@ const brokerNames: ReadonlyMap<string, string> = new Map([
  * number, which means "no limit".
  */
 const throttledRate = 'leader.replication.throttled.rate';
-/** The configs of a group have the same names as the configs of the cluster, but without this prefix. */
+/** The name of a group config is the name of the matching cluster config without this prefix. */
 const groupPrefix = 'group.';
 const namesAtBroker = new Map([...brokerNames].map(([name, brokerName]) => [brokerName, name]));
 
@@ -98,7 +98,7 @@ const fixedConfigs = new Map([
 
 /**
  * In Kafka, the defaults of these configs come from settings in hours, such as `log.retention.hours`. Kafka has no
- * default in milliseconds for them, so the response to DescribeConfigs lists no default among their synonyms.
+ * default in milliseconds for them, so the response to DescribeConfigs has no default entry in `synonyms`.
  */
 const defaultsInHours: ReadonlySet<string> = new Set(['retention.ms', 'segment.ms']);
 /**
@@ -381,7 +381,7 @@ export function readChanges(
       );
     // Deleting an unknown config succeeds, because the config has no value anyway.
     const isKnown = definition !== undefined || kafkaConfigs.has(name);
-    // Kafka accepts unknown configs for a broker, because they can belong to plugins of the broker.
+    // Kafka accepts unknown broker configs, because they can belong to plugins. This function accepts and ignores them.
     const isPlugin = isOfBroker && (!isKnown || brokerNames.has(askedName));
     if (fixed === undefined && !isPlugin && (isKnown || value !== undefined))
       changes.set(name, {
@@ -489,10 +489,7 @@ async function alterResources<Resource extends ChangedResource>(
   };
 }
 
-/**
- * The request contains all config values of the resource. The broker deletes all config values that are not in the
- * request.
- */
+/** Replaces all configs of each resource: the broker deletes the config values that are not in the request. */
 function alterConfigs(
   call: KafkaCall,
   request: RequestOf<typeof alterConfigsApi>,

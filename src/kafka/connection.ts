@@ -47,8 +47,8 @@ const requestsOpenMax = 16_384;
 /** A client without a certificate must log in within this time. */
 const loginMsMax = 10_000;
 /**
- * Clients that have not logged in can use only a quarter of the connections of the listener. If they use more, the node
- * closes the oldest of these connections. So an attacker without a password cannot block all other clients.
+ * Clients that have not logged in can use only a quarter of the connections of the listener. Above this limit, the node
+ * closes the oldest connection without a login. So an attacker without a password cannot block all other clients.
  */
 const anonymousPart = 4;
 /** Maximum size of a request before the login. */
@@ -269,8 +269,8 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   }
 
   /**
-   * If the user is far above its quota, the method returns how long produce requests must wait. The node must not
-   * reject these requests, because producers with acks=0 would lose their records.
+   * Returns how long produce requests must wait because the user is far above its quota. The node must not reject these
+   * requests, because producers with acks=0 would lose their records.
    */
   #produceWaitMs(): number | undefined {
     const { identity } = this.#login;
@@ -281,8 +281,8 @@ class KafkaConnection implements StreamHandlers, OpenStream {
   }
 
   /**
-   * Returns true once in each turn of the event loop. Many handlers respond without I/O. Without this limit, the
-   * pipelined requests of one client would block all other clients.
+   * Returns true once in each turn of the event loop. Without this limit, the pipelined requests of one client would
+   * block all other clients, because many handlers never wait for I/O.
    */
   #takeTurn(): boolean {
     if (this.#isTurnUsed) return false;

@@ -143,8 +143,8 @@ function isWrittenHere({ log }: KafkaCall, { topicId, partition, problem }: Outc
 }
 
 /**
- * A response with one of these errors contains the log start offset. The Java producer needs it to begin a new epoch
- * after UNKNOWN_PRODUCER_ID. Without the offset, the producer sends the same batch again.
+ * A response with one of these errors contains the log start offset. The Java producer needs this offset to begin a new
+ * epoch after UNKNOWN_PRODUCER_ID. Without the offset, the producer sends the same batch again.
  */
 const errorsWithLogStart: ReadonlySet<PartitionError['error']> = new Set([
   'fenced-producer-epoch',
@@ -364,8 +364,8 @@ async function handleEpochEnds(
         const outcome = outcomeOf(one);
         const isKnown = one.leaderEpoch >= 0 && one.leaderEpoch <= currentEpochOf(outcome);
         // If all epochs in the log are later than the requested epoch, the records of that epoch were deleted. In that
-        // case, the response contains the start of the log, as in Kafka. If the response had no offset, a consumer
-        // would assume a truncation and reset its position.
+        // case, the end offset in the response is the log start offset, as in Kafka. If the response had no offset, a
+        // consumer would assume a truncation and reset its position.
         const { epoch = one.leaderEpoch, end = findLogStart(call, outcome) } =
           outcome.problem === undefined && isKnown ? outcome : { epoch: none, end: none };
         return {
@@ -388,12 +388,12 @@ async function handleInitProducerId(
   if ((producerId === none) !== (producerEpoch === none)) return refuse(errorCodes['invalid-request'].code);
   if (transactionalId !== null) return initTransactionalProducer(call, transactionalId, request);
   const host = call.log.find();
-  // If the producer already has an id, its new id must be greater than all assigned ids, because partitions may reject
-  // smaller ids.
+  // If the producer already has an id, its new id must be greater than all ids assigned so far, because partitions may
+  // reject smaller ids.
   const assigned = host.ok ? await initProducer(host.value, { newest: producerId !== none }) : host;
   if (assigned.ok) return { errorCode: kafkaErrors.none, ...assigned.value };
-  // As in Kafka, the error is COORDINATOR_LOAD_IN_PROGRESS while the broker has no producer ids. Some producers do not
-  // retry after other errors.
+  // As in Kafka, the error is COORDINATOR_LOAD_IN_PROGRESS while the broker has no producer ids to assign. Some
+  // producers do not retry after other errors.
   return refuse(errorCodes['coordinator-loading'].code);
 }
 

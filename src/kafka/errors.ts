@@ -101,8 +101,8 @@ export function topicCreationErrorCode({ error }: Pick<ApiProblem, 'error'>): nu
 const apiNames = /\b(?:[A-Z][a-z]+){2,}\b|\b[a-z]+_[a-z_]+\b|\brequest id\b/;
 
 /**
- * An error message of the API states the problem first, and the solution last. This function removes the solution if it
- * names a method or a field of the gRPC API.
+ * Adapts an error message of the gRPC API for a Kafka client. Such a message states the problem first, and the solution
+ * last. The function removes the solution if it names a gRPC method or field.
  */
 export function messageForKafka(message: string): string {
   const end = message.lastIndexOf('; ');

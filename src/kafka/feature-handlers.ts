@@ -71,7 +71,7 @@ async function updateFeatures(
     const errorCode = error === 'feature-update-failed' ? kafkaErrors.invalidUpdateVersion : adminErrorCode({ error });
     return { errorCode, errorMessage: messageForKafka(message), results: [] };
   }
-  // This node waits until its metadata contains the change, so that the next request of the client sees the change.
+  // This node waits until its copy of the metadata contains the change, so that the client's next request sees it.
   await call.metadata.read({ ...context, metadataRevision: made.value.revision }, 'local');
   const results = call.version > resultsUntil ? [] : featureUpdates.map(({ feature }) => ({ feature, ...succeeded }));
   return { ...succeeded, results };

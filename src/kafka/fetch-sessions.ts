@@ -85,8 +85,8 @@ class FetchSession {
    */
   update({ topics, forgottenTopicsData }: Pick<FetchRequest, 'topics' | 'forgottenTopicsData'>): void {
     for (const { partitions, ...names } of topics) {
-      // The session does not store a topic without partitions. The limit of the cache counts only partitions, so it
-      // would not limit the number of such topics.
+      // The session does not store a topic without partitions. Such topics do not count towards `partitionsMax`, so
+      // their number could grow without limit.
       if (partitions.length === 0) continue;
       const key = this.#keyOf(names);
       let topic = this.#topics.get(key);
@@ -155,7 +155,7 @@ function hasRecords({ records }: FetchedPartition): boolean {
 /** One fetch request, with all partitions that the broker must read. */
 export interface SessionFetch {
   readonly topics: readonly AskedTopic[];
-  /** `responses` has the results of all partitions. Returns the fields of the response that depend on the session. */
+  /** Takes the results of all partitions, and returns the response fields that depend on the session. */
   readonly finish: (responses: readonly FetchedTopic[]) => Pick<FetchResponse, 'errorCode' | 'sessionId' | 'responses'>;
 }
 
@@ -173,8 +173,8 @@ export class FetchSessions {
   }
 
   /**
-   * Returns the Kafka error code if the session does not exist, or if the request does not match the session. The
-   * session of another user is treated like a missing session.
+   * Starts a fetch. Returns a Kafka error code if the requested session does not exist or does not match the request.
+   * The session of another user is treated like a missing session.
    */
   start(request: FetchRequest, version: number, identity: Identity | undefined): Result<SessionFetch, number> {
     const { sessionId, sessionEpoch } = request;

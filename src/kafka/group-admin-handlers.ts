@@ -73,7 +73,7 @@ function selectorOf(filter: readonly string[]): (value: string) => boolean {
   return (value) => wanted.size === 0 || wanted.has(value.toLowerCase());
 }
 
-/** Kafka clients expect an empty protocol type if a group has only committed offsets and no members. */
+/** Kafka clients expect an empty protocol type if a group has committed offsets but has never had members. */
 function defaultProtocolType(isMemberGroup: boolean): string {
   return isMemberGroup ? 'consumer' : '';
 }
@@ -178,7 +178,7 @@ async function describeClassicGroup(call: KafkaCall, groupId: string): Promise<C
   };
 }
 
-/** The client sees the subscription and the assignment of a consumer only if it may describe all topics in them. */
+/** The caller sees a member's subscription and assignment only if the caller may describe all their topics. */
 function classicMembers(
   classic: ClassicState,
   isStable: boolean,

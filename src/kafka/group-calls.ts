@@ -1,5 +1,5 @@
 /**
- * Passes the requests of Kafka clients to the group coordinator of this broker, and converts its errors.
+ * Passes the requests of Kafka clients to the group coordinator of this broker, and converts the coordinator's errors.
  *
  * A broker responds only for the groups that it coordinates. A Kafka client searches for the coordinator before the
  * first request, and again after the error NOT_COORDINATOR.
@@ -140,7 +140,7 @@ const operations: Readonly<Record<GroupCommand['type'], AclOperation>> = {
 /** Commands that the node writes to its audit log. */
 const auditedCommands: readonly GroupCommand['type'][] = ['delete-offsets', 'delete-group'];
 
-/** Sends a command to the coordinator. `type` is the type of the coordinator's response to this command. */
+/** Sends a command to the coordinator. `type` is the expected response type. */
 export async function callGroup<Type extends GroupAnswer['type']>(
   call: KafkaCall,
   group: string,

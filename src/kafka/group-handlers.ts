@@ -256,7 +256,7 @@ function findHeartbeatProblem({ version }: KafkaCall, request: ConsumerHeartbeat
 }
 
 /**
- * This message names no topic. The stored subscription can contain topics of another user, and the client must not
+ * This message names no topic, because the stored subscription can contain another user's topics. The client must not
  * learn their names.
  */
 const subscriptionDenied =
@@ -324,7 +324,7 @@ async function consumerHeartbeat(
     // learns this only at its next heartbeat. To keep this delay short, a config limits the heartbeat interval.
     heartbeatIntervalMs: Math.min(heartbeatMs, durationOf(image, 'group.consumer.heartbeat.interval.ms', group)),
     assignment: {
-      // The assignment is filtered, because a client can send the id of another member.
+      // Omits topics that the client may not describe, because a client can send the id of another member.
       topicPartitions: [...assigned]
         .filter(([topicId]) => !isHidden(call, topicId))
         .map(([topicId, partitions]) => ({ topicId, partitions: [...partitions.keys()] })),
@@ -370,7 +370,10 @@ async function subscriptionOf(
   };
 }
 
-/** Uses the newest metadata, because the coordinator may have assigned a topic that was created during the request. */
+/**
+ * Returns true if the client may not describe the topic. Uses the newest metadata, because the coordinator may have
+ * assigned a topic that was created during the request.
+ */
 function isHidden(call: KafkaCall, topicId: TopicId): boolean {
   const broker = call.log.find();
   if (!broker.ok) return false;

@@ -29,8 +29,8 @@ import type { Api, Decoded, Encodable, Fields } from './schema.ts';
 export interface KafkaContext {
   readonly nodeId: NodeId;
   /**
-   * Returns the endpoint of this node for Kafka clients. Handlers need this function because the metadata may not
-   * contain the endpoint yet.
+   * Returns the address at which Kafka clients reach this node. Handlers need this function because the metadata may
+   * not contain this address yet.
    */
   readonly advertised: () => string | undefined;
   /** Maximum number of connections of the listener. */
@@ -127,9 +127,7 @@ export function methodOf({ api }: Pick<ServedApi, 'api'>): string {
 }
 
 interface HandlerOptions {
-  /**
-   * Versions that clients can use. If this field is undefined, clients can use all versions in the table of the API.
-   */
+  /** Versions that clients can use. If this field is undefined, clients can use all versions in `Api.versions`. */
   readonly versions?: Api['versions'];
   readonly isConcurrent?: boolean;
   /** True if the controller handles the request. While the quorum has no leader, the request waits. */

@@ -80,8 +80,8 @@ export class ConnectionLogin {
   }
 
   /**
-   * Returns the next message for the client, or the reason why the login has failed. If the node cannot check the login
-   * now, for example during startup or shutdown, the reason is undefined.
+   * Handles a SASL message from the client. Returns the reply, or the reason why the login has failed. If the node
+   * cannot check the login now, for example during startup or shutdown, the reason is undefined.
    */
   async continue(ownedMessage: Uint8Array): Promise<Result<SaslReply, string | undefined>> {
     const message = Buffer.from(ownedMessage).toString();

@@ -21,15 +21,13 @@ const elementsMax = 250_000;
 /** Maximum length of a text in the Kafka protocol. */
 const textBytesMax = 2 ** 15 - 1;
 /**
- * If a string has more than 16,383 characters, V8 calculates its hash only from its length. Filling a Map with many
- * such keys takes quadratic time. This limit is lower than 16,383 because a handler can add a prefix to a key.
+ * Limits the number of long strings in a message. Above 16,383 characters, V8 hashes only the length of a string, so
+ * filling a Map with many such keys takes quadratic time. `longTextLength` is lower than 16,383 because a handler can
+ * add a prefix to a key.
  */
 const longTextLength = 16_000;
 const longTextsMax = 100;
-/**
- * In a request, a name often comes before a list, such as a topic name before its partitions. This is the maximum valid
- * length of such a name.
- */
+/** Maximum valid length of a name that comes before a list in a request, such as a topic name before its partitions. */
 const nameLengthMax = 255;
 /**
  * Maximum number of elements in the lists that follow names longer than `nameLengthMax`. A handler may copy or check
@@ -89,8 +87,8 @@ export class MessageReader {
   }
 
   /**
-   * Reads a 64-bit number, and returns the nearest safe JavaScript number. Some clients send the largest 64-bit number,
-   * for example as a time in the far future.
+   * Reads a 64-bit number, and returns the nearest safe integer of JavaScript. Some clients send the largest 64-bit
+   * number, for example as a time in the far future.
    */
   int64(): number {
     const value = this.int32() * 2 ** 32 + (this.int32() >>> 0);
@@ -185,7 +183,7 @@ export class MessageReader {
     return this.#elementCount;
   }
 
-  /** Checks a name that has a list of `elementCount` elements, such as a topic name with its partitions. */
+  /** Enforces `elementsOfLongNamesMax` for a name that comes before a list of `elementCount` elements. */
   checkName({ length }: string, elementCount: number): void {
     if (length > nameLengthMax) this.#elementsOfLongNames += elementCount;
     if (this.#elementsOfLongNames > elementsOfLongNamesMax)
@@ -311,8 +309,8 @@ function isAscii(text: string): boolean {
 }
 
 /**
- * Encodes a text, and truncates it if it exceeds Kafka's limit. This happens only when an error message quotes a value
- * from the request.
+ * Encodes a text, and truncates it if it exceeds Kafka's limit. A text is this long only when an error message quotes a
+ * value from the request.
  */
 function encodeText(text: string): Uint8Array {
   const bytes = textEncoder.encode(text);

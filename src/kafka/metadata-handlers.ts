@@ -57,7 +57,8 @@ export const metadataApis: readonly ServedApi[] = [
     const wanted = isForAll ? null : [...new Map(request.topics.map((one) => [keyOf(one), one])).values()];
     const found = await readMetadata(call, wanted ?? []);
     if (!found.ok) return { brokers: [], topics: [], errorCode: kafkaErrorCode(found.problem.error) };
-    // An empty image would tell the client that its topics do not exist. Without a response, it asks another broker.
+    // Empty metadata would tell the client that its topics do not exist. If the node closes the connection instead, the
+    // client asks another broker.
     if (found.value.revision === indexZero) return 'close';
     let image = found.value;
     const topics: TopicRow[] = [];
@@ -111,8 +112,8 @@ export const metadataApis: readonly ServedApi[] = [
 ];
 
 /**
- * Returns the metadata of this node. If a requested topic is missing, the function reads the latest metadata from the
- * quorum. Another node may have just created the topic.
+ * Returns this node's copy of the cluster metadata. If a requested topic is missing, the function reads the latest
+ * metadata from the quorum, because another node may have just created the topic.
  */
 async function readMetadata(
   call: KafkaCall,
@@ -160,8 +161,8 @@ async function createIfMissing(
 }
 
 /**
- * Topic names such as `a.b` and `a_b` would have the same metrics. Kafka therefore rejects a new name if it differs
- * from an existing name only in `.` and `_`.
+ * Topic names such as `a.b` and `a_b` would have the same metric names in Kafka. Kafka therefore rejects a new name if
+ * it differs from an existing name only in `.` and `_`.
  */
 export function findNameProblem({ context }: KafkaCall, image: MetadataImage, name: string): ApiProblem | undefined {
   const normalized = normalizedName(name);

@@ -34,7 +34,7 @@ const groupErrorFrom = 2;
 
 export const offsetApis: readonly ServedApi[] = [
   handle(offsetCommitApi, commitOffsets),
-  // The handler does not support version 6, which contains topic ids instead of topic names.
+  // The handler does not support TxnOffsetCommit version 6, which contains topic ids instead of topic names.
   handle(txnOffsetCommitApi, commitInTransaction, { versions: [0, 5] }),
   handle(offsetFetchApi, async (call, request) => {
     const { requireStable } = request;
@@ -174,9 +174,9 @@ function committingMember(
 }
 
 /**
- * Matches the note that the coordinator stores instead of a negative offset. Kafka accepts negative offsets. For
- * example, after the error OFFSET_OUT_OF_RANGE, kafkajs commits -2 for the earliest or -1 for the latest offset.
- * Odradek has no negative offsets, so the coordinator stores the offset 0 and this note.
+ * Matches the note (Kafka's offset metadata) that the coordinator stores instead of a negative offset. Kafka accepts
+ * negative offsets. For example, after the error OFFSET_OUT_OF_RANGE, kafkajs commits -2 for the earliest or -1 for the
+ * latest offset. Odradek has no negative offsets, so the coordinator stores the offset 0 and this note.
  */
 const negativeOffsetNote = /^Kafka offset (-\d+)$/;
 
@@ -276,7 +276,7 @@ function fetchedTopic(
       const negative = offset === 0 ? negativeOffsetNote.exec(note)?.[1] : undefined;
       return {
         partitionIndex,
-        // A client can also commit the note `Kafka offset -…` itself, so the number in the note can have any length.
+        // A client can also commit the note `Kafka offset -…` itself, so the number in the note can be out of range.
         committedOffset: negative === undefined ? offset : Math.max(Number(negative), Number.MIN_SAFE_INTEGER),
         committedLeaderEpoch: leaderEpoch,
         metadata: negative === undefined ? note : '',

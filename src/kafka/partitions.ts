@@ -35,8 +35,8 @@ export function lastOfEach<Element>(
 }
 
 /**
- * Keeps the first two elements for each key. In some APIs, Kafka responds to every duplicate. Without the limit of two,
- * a small request could cause a huge response.
+ * Keeps the first two elements for each key. In some APIs, Kafka responds to every duplicate. Odradek responds to at
+ * most two, so that a small request cannot cause a huge response.
  */
 export function atMostTwice<Element>(elements: readonly Element[], keyOf: (element: Element) => unknown): Element[] {
   const counts = new Map<unknown, number>();
@@ -88,8 +88,8 @@ interface PartitionWork<Partition, Item extends Pick<PartitionRef, 'partition'>,
 
 /**
  * Calls `serve` once with all valid partitions of existing topics. Returns a function that finds the outcome of each
- * partition of the request. No `await` runs before the call of `serve`. Concurrent requests therefore cannot overtake
- * each other, and their batches keep their order.
+ * partition of the request. No `await` runs before the call of `serve`, so the batches of concurrent requests keep
+ * their order.
  */
 export async function servePartitions<Partition extends object, Item extends Pick<PartitionRef, 'partition'>, Value>(
   call: KafkaCall,
@@ -126,8 +126,8 @@ export async function servePartitions<Partition extends object, Item extends Pic
 }
 
 /**
- * Returns the error for a missing or hidden topic. If the client may not describe the topic, it gets the same error
- * whether or not the topic exists.
+ * Returns the error for a missing or hidden topic. A client that may not describe the topic gets the same error whether
+ * or not the topic exists.
  */
 function missingTopicProblem(
   { context }: KafkaCall,

@@ -18,7 +18,7 @@ import { alterPartitionReassignmentsApi, listPartitionReassignmentsApi } from '.
 import { partitionsByTopic } from './partitions.ts';
 import type { RequestOf, ResponseOf } from './schema.ts';
 
-/** Names of the fields in Kafka messages, for errors. */
+/** Kafka's field names, for use in error messages. */
 const paths: FieldPaths = {
   name: 'name',
   partitionCount: 'partitions',
@@ -104,7 +104,7 @@ async function alterTopic(
     const topic = { by: 'name', name, topicId: undefined } as const;
     const command = { type: 'alter-reassignments', topic, partitions: changed, validateOnly: false } as const;
     const made = await metadata.change(context, 'reassignments-altered', { command, requestId: undefined, paths });
-    // This node waits until its metadata contains the change, so that the client's next request sees it.
+    // This node waits until its copy of the metadata contains the change, so that the client's next request sees it.
     if (made.ok) await metadata.read({ ...context, metadataRevision: made.value.revision }, 'local');
     return made;
   };

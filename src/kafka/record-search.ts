@@ -11,14 +11,14 @@ import type { OffsetResult, PartitionResult } from '../wire/api/log-values.ts';
 import type { KafkaCall } from './handler.ts';
 
 /**
- * Decompression blocks the process, so it has these limits. If a batch exceeds them, the client gets the first offset
- * of the batch.
+ * These limits exist because decompression blocks the event loop. If a batch exceeds the limits, the client gets the
+ * first offset of the batch.
  */
 const decompressionLimits: DecompressionLimits = { freeBytes: 8 * 1024 * 1024, ratioMax: 1, bytesMax: 8 * 1024 * 1024 };
 
 /**
- * `found` contains the first offset of a batch. This function replaces it with the offset of the first record at or
- * after the requested timestamp. If the client did not search for a timestamp, the function returns `found` unchanged.
+ * Finds the first record at or after the requested timestamp, in the batch that starts at `found.offset`. If the client
+ * did not search for a timestamp, the function returns `found` unchanged.
  */
 export async function findRecordByTime(
   call: KafkaCall,

@@ -206,7 +206,7 @@ async function deleteAcls(
   };
 }
 
-/** The numbers that Kafka uses for the mechanisms. */
+/** The numbers that Kafka uses for the SCRAM mechanisms. */
 const mechanisms = new Map<number, ScramMechanism>([
   [1, 'SCRAM-SHA-256'],
   [2, 'SCRAM-SHA-512'],
@@ -358,7 +358,7 @@ function lifetimeMsOf(login: Login | undefined): number {
   return Math.max(1, Math.min(lifetimeMsMax, Math.floor(login.remainingMs())));
 }
 
-/** A bare SASL token has no header. For access checks, limits and metrics, it is a SaslAuthenticate request. */
+/** A bare SASL token has no header. Access checks, limits and metrics treat the token as a SaslAuthenticate request. */
 export const bareTokenHeader = { apiKey: saslAuthenticateApi.key, version: 0, correlationId: 0, clientId: null };
 
 /** The response to a bare token cannot contain an error code, so a failed login only closes the connection. */
@@ -392,8 +392,8 @@ export const loginApis: readonly ServedApi[] = [
         authBytes: Buffer.from(reply.value.message),
         sessionLifetimeMs: lifetimeMsOf(reply.value.login),
       };
-    // Kafka clients do not retry a login after an error response, but they do retry if the broker closes the
-    // connection.
+    // The node cannot check the login now. Kafka clients retry a login after a closed connection, but not after an
+    // error response.
     if (reply.problem === undefined) return 'close';
     return {
       errorCode: securityErrors.saslAuthenticationFailed,

@@ -35,7 +35,7 @@ import type { RequestOf, ResponseOf } from './schema.ts';
 /** A client sends -1 to request the cluster's default value. In DeleteRecords, -1 means the high watermark. */
 const notChosen = -1;
 
-/** Names of the fields in Kafka messages, for errors. */
+/** Kafka's field names, for use in error messages. */
 const paths: FieldPaths = {
   name: 'name',
   partitionCount: 'num_partitions',
@@ -45,8 +45,7 @@ const paths: FieldPaths = {
 };
 
 /**
- * Calls `change` for each topic. If a request contains a topic twice, the broker does not change the topic, as in
- * Kafka.
+ * Calls `change` for each topic. As in Kafka, a topic that occurs twice in a request gets an error and stays unchanged.
  */
 async function changeTopics<Topic, Value>(
   topics: readonly Topic[],
@@ -133,7 +132,7 @@ async function createTopic(
   if (!made.ok) return made;
   const { answer, revision: metadataRevision } = made.value;
   const image = await call.metadata.read({ ...context, metadataRevision }, 'local');
-  // The broker waits for the new leaders, so that the next requests of clients succeed.
+  // The broker waits until the new partitions have leaders, so that the next requests of clients succeed.
   if (!validateOnly && image.ok) await waitUntilServed(call, context, answer.topicId);
   return ok({
     name: askedName,
@@ -186,7 +185,8 @@ async function createPartitions(
       if (!assignments.ok) return assignments;
       const current = findTopicByName(image.value, name);
       const added = count - (current?.partitions.length ?? 0);
-      // UpdateTopic accepts a request that leaves the number of partitions unchanged, but Kafka rejects it.
+      // The gRPC method UpdateTopic accepts a request that leaves the number of partitions unchanged, but Kafka rejects
+      // it.
       if (current !== undefined && added === 0)
         return refused({ error: 'invalid-partitions', message: `topic ${name} already has ${count} partitions` });
       if (current !== undefined && added > 0 && asked !== null && asked.length !== added)
@@ -253,8 +253,8 @@ async function deleteTopics(
       } as const;
       const made = await call.metadata.change(context, 'topic-deleted', { command, requestId: undefined, paths });
       if (!made.ok) return made;
-      // This node waits until its metadata contains the deletion. Later requests on this connection must not find the
-      // topic.
+      // This node waits until its copy of the metadata contains the deletion, so that later requests on this connection
+      // do not find the topic.
       await call.metadata.read({ ...context, metadataRevision: made.value.revision }, 'local');
       return ok(made.value.answer);
     },
@@ -283,8 +283,8 @@ async function handleDeleteRecords(
     return { ...topic, partitions: lastOfEach(topic.partitions, ({ partitionIndex }) => partitionIndex) };
   });
   const known = call.metadata.find();
-  // A client gets the error for a compacted topic only if it may describe the topic. Otherwise, the error would show
-  // that a hidden topic exists.
+  // The broker reports POLICY_VIOLATION for a compacted topic only to clients that may describe the topic. Otherwise,
+  // the error would show that a hidden topic exists.
   const image = known.ok ? visibleTo(call.context.identity, known.value.image) : undefined;
   const refusals = new Map(topics.map(({ name }) => [name, image && deletionErrorCode(image, name)]));
   const outcomeOf = await servePartitions(call, {

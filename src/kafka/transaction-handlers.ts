@@ -55,7 +55,7 @@ const fencedErrorFrom = { initProducerId: 4, others: 2 } as const;
 /** From this version of EndTxn on, the response contains a new producer epoch. */
 const newEpochFrom = 5;
 
-/** Maximum time for which a request waits while the coordinator loads its producers. */
+/** Maximum time for which a request waits while the coordinator loads the state of its producers. */
 const loadingWaitMsMax = 5_000;
 const loadingPollMs = 50;
 
@@ -232,7 +232,8 @@ function codeOf(outcome: TransactionOutcomes | Denied, knowsFencedError: boolean
 }
 
 function refusalCode(refusal: TransactionRefusal, knowsFencedError: boolean): number {
-  // The state of the coordinator has reached its size limit. A retry would not help, so the client gets a final error.
+  // The state of the coordinator has reached its size limit. A retry would not help, so the client gets a non-retriable
+  // error.
   if (refusal.type === 'limit-reached' && ['newStateBytesMax', 'stateBytesMax'].includes(refusal.limit))
     return kafkaErrors.policyViolation;
   switch (refusal.type) {

@@ -124,7 +124,7 @@ export class AccessRules {
     return isAllowed;
   }
 
-  /** Returns true if the user can perform the operation on all objects, including objects that do not exist yet. */
+  /** Returns true if the user can perform the operation on all resources of this type, including future ones. */
   allowsAll(user: string, operation: AclOperation, resource: AclResource): boolean {
     const ofUsers = [...(this.#byUser.get(user) ?? []), ...(this.#byUser.get(everyUser) ?? [])];
     const isDenied = ofUsers.some(

@@ -174,8 +174,8 @@ export interface ChangeInSync {
 }
 
 /**
- * New in-sync replicas of a partition. The controller accepts them only if both epochs are the current epochs of the
- * partition.
+ * New in-sync replicas of a partition. The controller accepts them only if `leaderEpoch` and `partitionEpoch` are still
+ * current.
  */
 export interface InSyncChange {
   readonly topicId: TopicId;
@@ -211,7 +211,9 @@ export interface FailedReplica {
   readonly topicId: TopicId;
   readonly partition: number;
   readonly leaderEpoch: LeaderEpoch;
-  /** True if the replica may have lost acknowledged records, and is therefore not an eligible leader replica (ELR). */
+  /**
+   * True if the replica may have lost acknowledged records, and therefore must not be an eligible leader replica (ELR).
+   */
   readonly hasLost: boolean;
   /** True if the replica has recovered and is no longer marked as failed. */
   readonly isBack: boolean;
@@ -288,8 +290,8 @@ export interface PartitionReassignment {
 /** The reason why the controller refused a command. A refused command had no effect. */
 export type MetadataRefusal =
   /**
-   * `field` is the name of the invalid field in the command, such as `configs`. `why` is a complete sentence. It does
-   * not name the field, because each API uses a different name for it.
+   * `field` is the name of the invalid field in the command, such as `configs`. `why` is a complete sentence. This
+   * sentence does not name the field, because each API has its own field names.
    */
   | { readonly type: 'invalid'; readonly field: string; readonly why: string }
   | { readonly type: 'invalid-topic-name'; readonly name: string; readonly why: string }

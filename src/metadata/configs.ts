@@ -228,7 +228,9 @@ export function findConfigDefinition(name: string): ConfigDefinition | undefined
   return byName.get(name);
 }
 
-/** If the value is invalid, the returned text completes the error message "The value must be …". */
+/**
+ * Validates a config value. For an invalid value, the returned text completes the error message "The value must be …".
+ */
 export function checkConfigValue({ type, words }: ConfigDefinition, value: string): Result<void, string> {
   if (words.includes(value) || fits(type, value)) return ok(undefined);
   return refused([describeType(type), ...words].join(' or '));

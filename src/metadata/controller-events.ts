@@ -9,7 +9,7 @@
  *    next leader only after `lost`.
  * 3. After a `schedule-batch`, the driver passes the events that are already waiting in the event loop, and then sends
  *    `batch-due`.
- * 4. The driver proposes the batches in order, and reports the end of each batch with `batch-ended`. The driver reports
+ * 4. The driver proposes the batches in order, and reports the outcome of each with `batch-ended`. The driver reports
  *    committed batches in the order of the log, after the state machine has applied them.
  * 5. The driver answers each `confirm` with `confirmed`. This event tells the controller whether this voter was still
  *    the leader when the driver received `confirm` (R10).

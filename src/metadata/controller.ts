@@ -120,8 +120,8 @@ class BrokerSessions {
   }
 
   /**
-   * Returns the expired sessions. A session stays in the list until the record that fences its broker is committed. If
-   * the first proposal of this record fails, the controller can therefore propose it again.
+   * Returns the expired sessions. A session stays in the list until the record that fences its broker is committed.
+   * This lets the controller propose the record again if the first proposal fails.
    */
   expired(nowMs: number): readonly BrokerSession[] {
     const ended = [...this.#sessions.values()].filter(({ endMs }) => endMs <= nowMs);
@@ -146,7 +146,7 @@ export interface ControllerOptions extends Omit<DecideContext, 'hasSession'> {
 const processPauseMsMin = 500;
 
 interface WaitingAnswer {
-  /** The response. The controller adds the revision when all `batchCount` batches are committed. */
+  /** The response. The controller sets its `revision` field when all `batchCount` batches are committed. */
   outcome: Extract<RequestOutcome, { type: 'done' | 'refused' }>;
   /** Number of batches that must be committed before the response is sent. */
   readonly batchCount: number;
@@ -357,7 +357,7 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
       for (const { callIds } of first.requests) this.#answerAll(callIds, failure);
       this.#dropWaiting(leadership);
     }
-    // All later batches depend on the failed batch, so every node ignores them.
+    // If a batch fails, every node ignores the later batches, because they depend on the failed batch.
     for (const { requests } of others) for (const { callIds } of requests) this.#answerAll(callIds, failure);
     this.#answerWaiting(leadership);
     if (!this.#isBatchScheduled) this.#proposeBatches(leadership);
@@ -410,8 +410,8 @@ export class MetadataController implements StateMachine<ControllerStep, Controll
     } else {
       leadership.sessions.extend(brokerId, brokerEpoch, this.#nowMs);
       if (heartbeat.storage !== undefined) leadership.storage.set(brokerId, heartbeat.storage);
-      // The broker epoch is the log index of the registration. A broker that has reached this revision has applied its
-      // registration, and knows that its earlier leaderships have ended.
+      // The broker epoch is the log index of the registration. A broker that has applied the metadata log up to this
+      // index has seen its registration, and knows that its earlier leaderships have ended.
       if (revision >= brokerEpoch) this.#onReadyBroker(leadership, heartbeat);
     }
     return { type: 'heard', state: broker.state, revision: this.#committed.revision };

@@ -1,10 +1,10 @@
 /**
  * Decisions about brokers: registration, fencing, controlled shutdown, and producer ids.
  *
- * After a registration, the broker stays fenced until it has applied the metadata with this registration. Each
- * registration also starts a new leader epoch for the partitions that the broker led (M3). Without a new leader epoch,
- * the logs could diverge. The leader may have lost the unflushed end of its log. It would write new records at these
- * offsets, while its followers still have the old records.
+ * After a registration, the broker stays fenced until it has applied its own registration record. Each registration
+ * also starts a new leader epoch for the partitions that the broker led (M3). Without a new leader epoch, the logs of
+ * the replicas could diverge. After a restart, the leader may have lost the unflushed end of its log. The leader would
+ * then write new records at these offsets, while its followers still have the old records.
  */
 import type { BrokerId } from '../base/ids.ts';
 import type { BrokerEpoch } from '../base/positions.ts';

@@ -164,8 +164,8 @@ export function decideAlterReassignments(image: MetadataImage, command: AlterRea
 
 /**
  * An operator can start an unclean election even if `unclean.leader.election.enable` is false, but the command must
- * name the topic. If all replicas on active brokers have failed, the controller elects one of these replicas. The
- * periodic elections never elect a failed replica.
+ * name the topic. If all replicas on active brokers are marked as failed, the controller elects one of the failed
+ * replicas. The periodic elections never elect a failed replica.
  */
 export function decideElectLeaders(image: MetadataImage, command: ElectLeaders): DecisionResult {
   const { election, partitions } = command;

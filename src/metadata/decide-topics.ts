@@ -294,8 +294,8 @@ function checkPartitionCount(
 const cluster = { scope: 'cluster' } as const;
 
 /**
- * The function also counts fenced brokers. Otherwise, a topic would have too few replicas forever if it was created
- * while a broker restarted.
+ * Returns the default replication factor. With `auto`, fenced brokers also count. Otherwise, a topic created during a
+ * broker restart would have too few replicas forever.
  */
 export function defaultReplicationFactor(image: MetadataImage): number {
   const value = configValue(image, cluster, 'default.replication.factor');

@@ -23,7 +23,7 @@ export const accessControlLevel = 6;
 
 /**
  * Lowest level of the feature `metadata` at which clients can send a whole transaction in one Transact request. Earlier
- * releases would commit the offsets of the transaction before the transaction ends. They also do not store the sequence
+ * releases would commit the consumer offsets before the transaction ends. These releases also do not store the sequence
  * number of the last Transact request. Without this number, the coordinator could execute a delayed copy of an old
  * request.
  */
@@ -61,16 +61,17 @@ export const featureDefinitions: readonly FeatureDefinition[] = [
     name: 'metadata',
     levelMin: 1,
     levelMax: expectedEndOffsetLevel,
-    // After a downgrade, an earlier release would ignore fields that are already in the metadata.
+    // A downgrade below this level is not allowed: an earlier release would ignore fields that are already in the
+    // metadata.
     permanentLevel: replicaIdentityLevel,
     doc: 'Format of the metadata log. This feature cannot be turned off.',
   },
 ];
 
 /**
- * Returns true if the cluster has finalised this level or a higher level. The controller writes new records and fields
- * only after their level is finalised. Otherwise, nodes of an earlier release would skip the new fields, and build a
- * different image.
+ * Returns true if the cluster has finalised `level` or a higher level of the feature `metadata`. The controller writes
+ * new records and fields only after their level is finalised. Otherwise, nodes of an earlier release would skip the new
+ * fields, and build a different image.
  */
 export function hasMetadataLevel({ features }: Pick<MetadataImage, 'features'>, level: number): boolean {
   return (features.get('metadata') ?? 0) >= level;

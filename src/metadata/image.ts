@@ -178,14 +178,14 @@ export interface PartitionImage {
 
 /**
  * A replica in a directory of a broker. If the controller later places the replica in another directory, the replica
- * gets a new placement and starts with an empty log.
+ * gets a new `placedAt` and starts with an empty log.
  */
 export interface Replica {
   readonly brokerId: BrokerId;
   readonly directory: DirectoryId;
   /**
-   * Metadata revision that placed the replica in its directory. The value is 0 for replicas that were placed before
-   * level 3 of the feature `metadata`.
+   * Metadata revision at which the controller placed the replica in its directory. The value is 0 for replicas that
+   * were placed before level 3 of the feature `metadata`.
    */
   readonly placedAt: LogIndex;
   readonly role: ReplicaRole;

@@ -246,8 +246,8 @@ function assertEpochsGrow(before: PartitionImage, after: PartitionImage): void {
 }
 
 /**
- * Checks M19: after a new placement, a replica has an empty log, so it must be neither in sync nor in the ELR.
- * Exception: an unclean election may elect such a replica.
+ * Checks M19: a newly placed replica has an empty log, so it must be neither in sync nor in the ELR. Exception: an
+ * unclean election may elect such a replica.
  */
 function assertPlacements(before: PartitionImage, after: PartitionImage): void {
   const facts = () => ({ before, after });

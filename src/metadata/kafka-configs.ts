@@ -7,7 +7,9 @@ import type { ConfigScope } from './image.ts';
 export interface KafkaConfig {
   readonly name: string;
   readonly type: 'boolean' | 'compression' | 'integer' | 'long' | 'double' | 'list';
-  /** Value that clients read while the config is not set. The value describes how Odradek behaves. */
+  /**
+   * Value that clients read while the config is not set. It is the Kafka value that matches the behaviour of Odradek.
+   */
   readonly defaultValue: string;
   /** Name of the Kafka broker config that sets the default for all topics. */
   readonly brokerName: string | undefined;

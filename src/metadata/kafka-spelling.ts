@@ -12,13 +12,16 @@ const timestampTypes = new Map([
 /** The value of `cleanup.policy` that Kafka clients read and write as an empty list. */
 const noCleanup = 'none';
 /**
- * In Kafka, the largest 64-bit number means "no limit". A JavaScript number cannot represent it exactly, so Odradek
- * stores this value instead.
+ * In Kafka, the largest 64-bit number means "no limit". A JavaScript number cannot represent that number exactly, so
+ * Odradek stores `Number.MAX_SAFE_INTEGER` instead.
  */
 const largestHere = String(Number.MAX_SAFE_INTEGER);
 export const largestInKafka = '9223372036854775807';
 
-/** Accepts a value in either spelling. The function does not validate the value. */
+/**
+ * Converts a value in either spelling to the spelling that the metadata stores. The function does not validate the
+ * value.
+ */
 export function storedSpelling({ name, type }: ConfigDefinition, value: string): string {
   const text = type.type === 'boolean' ? value.trim().toLowerCase() : value.trim();
   if (name === 'cleanup.policy') return listOf(text.split(',')) || noCleanup;

@@ -69,9 +69,9 @@ export function placeReplica({ brokerId, directories }: BrokerImage, number: num
 
 /**
  * Returns the change that places empty replicas on replaced disks. Returns undefined if the disks of all replicas are
- * unchanged, or if no intact replica leads the partition. The change skips replicas that a reassignment is about to
- * remove. An election cannot choose the new, empty replica (M19). This replica left the in-sync replicas and the ELR
- * when its broker registered with the new disk.
+ * unchanged, or if the partition has no leader, or the leader's disk was replaced. The change skips replicas that a
+ * reassignment is about to remove. An election cannot choose the new, empty replica (M19). The old replica left the
+ * in-sync replicas and the ELR when its broker registered with the new disk.
  */
 export function replacedDiskChange(image: MetadataImage, partition: PartitionImage): PartitionChange | undefined {
   const { replicas, leader, inSync, eligible, failed } = partition;
@@ -173,7 +173,7 @@ function changeOnRestart(
 
 /**
  * Returns the change of a partition when a broker stops, restarts or is fenced. The replica on this broker leaves the
- * in-sync replicas, unless it is the last one (M4). It does not lead while its broker is fenced (M7).
+ * in-sync replicas, unless it is the last one (M4). A replica does not lead while its broker is fenced (M7).
  */
 export function changeOnDeparture(
   image: MetadataImage,
@@ -240,9 +240,9 @@ export function changeOnReplicaRecovery(
   const topic = image.topics.get(topicId);
   const before = topic?.partitions[number];
   if (topic === undefined || before === undefined) return undefined;
-  // The replica failed while it was the leader. It recovered before it reported the failure, so the metadata still
-  // lists it as the leader. The replica has stopped leading in the current epoch, and can lead again only in a new
-  // leader epoch.
+  // The replica failed while it was the leader. The replica recovered before it reported the failure to the controller,
+  // so the metadata still lists it as the leader. The replica has stopped leading in the current epoch, and can lead
+  // again only in a new leader epoch.
   if (before.leader === brokerId && before.leaderEpoch === asked)
     return recordOf(image, topic, number, { leader: brokerId });
   if (!before.failed.includes(brokerId)) return undefined;
@@ -255,8 +255,8 @@ export function changeOnReplicaRecovery(
 /**
  * Returns the change after a replica has reported a failure: normally, the replica leaves the in-sync replicas. If it
  * is the last in-sync replica, a replica in the ELR replaces it. Without a replacement, the failed replica stays in
- * sync (M4). A replica that has lost records continues to lead without them if two conditions are met: the topic
- * acknowledges unflushed records, and no other replica is in sync or in the ELR.
+ * sync (M4). If this replica has lost records and the ELR has no other replica, it can still lead, through an unclean
+ * election. This happens only if the topic acknowledges unflushed records.
  */
 export function changeOnReplicaFailure(
   image: MetadataImage,
@@ -379,10 +379,11 @@ export function changesOf(
 /**
  * If a partition of a compacted topic gets a new leader, its joining replicas start again with empty logs (M20).
  *
- * If a joining replica copied from two leaders, it could get a deleted record from the first leader. The second leader
- * may have already removed the record and its tombstone. The joining replica would never see the tombstone, and would
- * keep the record. A replica that has been in sync since its placement does not have this problem. Compaction deletes a
- * tombstone only while all replicas are in sync, so this replica has received every tombstone.
+ * If a joining replica copied from two leaders, it could get a record from the first leader, but not its later
+ * tombstone. On the second leader, compaction may have already removed both. The joining replica would never see the
+ * tombstone, and would keep the record. A replica that has been in sync at least once since it was placed does not have
+ * this problem. Compaction deletes a tombstone only while all replicas are in sync, so this replica has received every
+ * tombstone.
  */
 function withJoiningPlacedAgain(
   image: MetadataImage,
@@ -426,8 +427,8 @@ export function preferredLeaderChange(image: MetadataImage, partition: Partition
 }
 
 /**
- * Returns an unclean election if the topic allows it. The function elects the replica with the oldest placement,
- * because a replica with a newer placement may still be empty.
+ * Returns an unclean election if the topic allows it. The function elects the replica with the lowest `placedAt`,
+ * because a replica that was placed later may still be empty.
  */
 export function uncleanLeaderChangeIfAllowed(
   image: MetadataImage,

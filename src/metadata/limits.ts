@@ -32,8 +32,8 @@ export const metadataLimits = {
   /** Kafka has the same limit. */
   configValueLengthMax: 32_767,
   /**
-   * A config value of a topic may have this many characters per partition, because only lists of replicas need long
-   * values. This limit keeps the total size of all topic configs small.
+   * Maximum length of a topic's config value, per partition of the topic. Only lists of replicas need long values, and
+   * these lists grow with the number of partitions. This limit keeps the total size of all topic configs small.
    */
   configValueLengthPerPartitionMax: 256,
   quotaBytesPerSecondMin: 1024,
@@ -42,7 +42,7 @@ export const metadataLimits = {
   saltBytesMax: 64,
 } as const;
 
-/** The returned text completes the error message "The name …". */
+/** Checks a topic name. For an invalid name, the returned text completes the error message "The name …". */
 export function checkTopicName(name: string): Result<void, string> {
   const { topicNameLengthMax } = metadataLimits;
   if (name === '') return refused('is empty');

@@ -1,12 +1,13 @@
 /**
  * Chooses the replicas that the controller moves to other brokers without a reassignment command.
  *
- * The scheduler first adds missing replicas to internal topics, and then empties draining brokers. Next, it spreads
- * each partition over racks. Last, it moves replicas to brokers that have fewer replicas than the others. If a broker
- * has stopped, its replicas stay on this broker until an operator drains it.
+ * The scheduler first adds missing replicas to internal topics, and then moves all replicas off draining brokers. Next,
+ * it spreads each partition over racks. Last, it moves replicas to brokers that have fewer replicas than the others. If
+ * a broker has stopped, its replicas stay on this broker until an operator drains it.
  *
- * The scheduler reaches a state in which no replica needs to move (E6): each move adds a missing replica, empties a
- * draining broker, uses one more rack, or reduces the difference between the loads of two brokers.
+ * The scheduler does not move replicas forever (E6), because each move makes progress. A move adds a missing replica,
+ * takes a replica off a draining broker, uses one more rack, or reduces the difference between the loads of two
+ * brokers.
  */
 import { assert } from '../base/assert.ts';
 import { topicIdPartitionText, type BrokerId, type TopicIdPartition } from '../base/ids.ts';
@@ -78,8 +79,8 @@ export class MoveScheduler {
 }
 
 /**
- * Returns the names of the partitions whose replicas cannot leave the broker `from`, because no other broker can
- * receive them. These replicas can leave only after a new broker has joined, or after the replication factor has been
+ * Returns the names of the partitions that cannot move off the broker `from`, because no other broker can receive their
+ * replica. These partitions can move only after a new broker has joined, or after the replication factor has been
  * lowered.
  */
 export function findUnmovablePartitions(image: MetadataImage, from: BrokerId): readonly string[] {
@@ -319,8 +320,8 @@ class SchedulingRound {
   }
 
   /**
-   * Moves replicas to the broker `underloaded` until it has `wanted` replicas. The function first moves an equal
-   * share of each topic, because the partitions of different topics have different sizes and loads.
+   * Moves replicas to the broker `underloaded` until it has `wanted` replicas. The function first gives the broker an
+   * average number of replicas of each topic, because topics differ in partition size and load.
    */
   #fill(underloaded: BrokerLoad, wanted: number): void {
     for (const additional of [0, 1, Infinity])
@@ -366,7 +367,7 @@ class SchedulingRound {
         const { replicas } = place.partition;
         const isLeader = replicas[0]?.brokerId === overloaded.brokerId;
         // The function prefers partitions that have no replica on a new broker. A new broker is still busy receiving
-        // replicas. If it were the leader, it would also have to send its log to `underloaded`.
+        // replicas. If that broker were the partition's leader, it would also have to send its log to `underloaded`.
         const isOnNewBroker = replicas.some(({ brokerId }) => this.#loadOf(brokerId).replicas < wanted);
         const rank = (isLeader === movesLeader ? 2 : 0) + (isOnNewBroker ? 0 : 1);
         if (best === undefined || rank > best.rank) best = { rank, place };

@@ -19,8 +19,8 @@ import { completeReassignment } from './reassignment.ts';
 import type { PartitionChanged } from './records.ts';
 
 /**
- * Checks all partitions at regular intervals, and returns a change only if two consecutive checks have found it. If a
- * broker restarts quickly, it is back before the second check, and no unclean election happens.
+ * Checks all partitions at regular intervals, and returns a change only if two consecutive checks have found it. For
+ * example, a broker that restarts quickly is back before the second check, so no unclean election happens.
  */
 export class PeriodicChanges {
   #nextMs: number | undefined;

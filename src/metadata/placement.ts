@@ -1,7 +1,7 @@
 /**
  * Chooses the brokers for the replicas of a partition. A new replica goes to the broker with the fewest replicas. If
  * possible, this broker is on a rack that the partition does not use yet. The choice between equally suitable brokers
- * is random. Otherwise, all topics with few partitions would use the same broker.
+ * is random. Without this randomness, all topics with few partitions would use the same broker.
  */
 import { assert } from '../base/assert.ts';
 import type { BrokerId } from '../base/ids.ts';

@@ -39,9 +39,9 @@ export function findReassignmentObstacle(
   const remaining = inSync.filter((brokerId) => target.includes(brokerId));
   const needed = inSyncNeededFor(image, topicId, target.length);
   const removesReplicas = replicas.length > target.length;
-  // If too few replicas are in sync, a reassignment can complete only on two conditions: it removes no replica, and it
-  // does not raise the required number of in-sync replicas. A reassignment that an operator has cancelled meets both
-  // conditions.
+  // If too few replicas are in sync, a reassignment can complete only if both conditions are true: it removes no
+  // replica, and it does not raise the required number of in-sync replicas. A reassignment that an operator has
+  // cancelled meets both conditions.
   if (remaining.length < needed && (removesReplicas || needed > inSyncNeeded(image, topicId, partition)))
     return { type: 'too-few-in-sync', inSync: remaining.length, needed };
   if (!removesReplicas) return undefined;

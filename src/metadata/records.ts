@@ -20,8 +20,8 @@ import type {
 /** One log entry: the changes of one or several commands, or a change that the controller made without a command. */
 export interface MetadataBatch {
   /**
-   * Number of the batch. It must directly follow the number of the previous batch. Otherwise, an earlier batch is
-   * missing from the log, and every node ignores this batch.
+   * Number of the batch. It must be the number of the previous batch plus 1. Otherwise, an earlier batch is missing
+   * from the log, and every node ignores this batch.
    */
   readonly number: number;
   /**
@@ -85,7 +85,7 @@ export type BrokerRegistered = Omit<
 };
 
 /**
- * A replica in a record. If the record creates a new placement, `placedAt` is undefined, and the replay sets it to the
+ * A replica in a record. If the record places a new replica, `placedAt` is undefined, and the replay sets it to the
  * index of the log entry.
  */
 export type PlacedReplica = Omit<Replica, 'placedAt'> & { readonly placedAt: LogIndex | undefined };

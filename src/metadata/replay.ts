@@ -183,9 +183,9 @@ function placeReplicas(replicas: readonly PlacedReplica[], revision: LogIndex): 
 }
 
 /**
- * Sets `placedAt` of new replicas to the revision. All other replicas keep their `placedAt` from the image. The value
- * in the record may be wrong, because the controller may create a record before it knows the log index of an earlier
- * placement.
+ * Sets `placedAt` of new replicas to the revision. All other replicas keep their `placedAt` from the image. Their
+ * `placedAt` in the record may be wrong. It is the log index of an earlier record, and the controller may not have
+ * known that index yet.
  */
 function changeReplicas(
   before: readonly Replica[],
@@ -365,7 +365,7 @@ export class MetadataReplay {
     }
   }
 
-  /** The replay object cannot be used after this call. */
+  /** Ends the replay and returns the changes. The replay object cannot be used after this call. */
   finish(): MetadataDelta {
     for (const [brokerId, load] of this.#topics.loads) this.#addLoad(brokerId, load);
     const { topics, topicIdsByName, partitionCount, delta } = this.#topics.finish();

@@ -22,8 +22,7 @@ const recordsPerSharedBatchMax = 1024;
 /**
  * Returns true if the records can be added to the batch. Some records use the index of their log entry as an id. If two
  * records need different ids, they must be in different batches (M8). If a batch has `dependentCallIds`, no records may
- * be added to it. The responses to these calls describe the image after the batch, and would not include the added
- * records.
+ * be added to it. The responses to these calls are already decided, and must match the image after the whole batch.
  */
 function canShareBatch(
   image: MetadataImage,
@@ -101,8 +100,8 @@ interface OwnedBatch extends PendingBatch {
 /**
  * Contains the batches that are not committed yet, and the image that includes them. When a batch fails, this class
  * also removes all later batches, because they depend on the failed batch. Broker epochs and some other ids are log
- * indexes. A log entry can get an unexpected index, for example after a voter change. If that happens, the class
- * rebuilds the image with the correct ids.
+ * indexes, which this class predicts. A log entry can get a different index, for example after a voter change. If that
+ * happens, the class rebuilds the image with the correct ids.
  */
 export class UncommittedImage {
   #image: MetadataImage;

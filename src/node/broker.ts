@@ -73,7 +73,7 @@ interface BrokerPartitions {
   /** Free space on the disk; undefined before the first check of the disk. */
   readonly freeBytes: number | undefined;
   readonly catchUpRate: () => CatchUpRate;
-  /** Returns undefined before the first check of the disk. */
+  /** Returns the free disk space and the log sizes, or undefined before the first check of the disk. */
   storageReport(): StorageReport | undefined;
   /** Writes the metrics of the broker. If `forEach` is true, the method also writes the metrics of each partition. */
   writeMetrics(page: MetricsPage, forEach: boolean): void;

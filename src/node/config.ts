@@ -92,8 +92,8 @@ export interface NodeConfig {
   /** Rack of the broker. The controller places the replicas of a partition in different racks. */
   readonly rack: string | undefined;
   /**
-   * Maximum total rate, in bytes per second, at which the broker sends to out-of-sync replicas. If this transfer delays
-   * producers, the broker reduces the rate.
+   * Maximum total rate, in bytes per second, at which the broker sends records to out-of-sync replicas. If this
+   * transfer delays producers, the broker reduces the rate.
    */
   readonly catchUpBytesPerSecond: number;
   readonly maintenanceRates: MaintenanceRates;
@@ -171,8 +171,8 @@ function votersProblems({ voters, nodeId, roles }: NodeConfig): string[] {
 }
 
 /**
- * Returns an error for each endpoint to which other machines cannot connect. For example, 0.0.0.0 means all addresses
- * of this machine, so other machines cannot use it.
+ * Returns an error for each endpoint to which other machines cannot connect. For example, a node can listen on 0.0.0.0,
+ * but other machines cannot connect to this address.
  */
 function reachProblems(config: NodeConfig): string[] {
   const { apiListen, peerListen, kafkaListen, apiAdvertised, peerAdvertised, kafkaAdvertised, voters, nodeId } = config;

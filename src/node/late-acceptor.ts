@@ -6,7 +6,7 @@ import { EarlyEvents } from '../api/server/early-events.ts';
 import { statusOf } from '../base/status.ts';
 import type { StreamAcceptor } from '../ports/stream.ts';
 
-/** Maximum number of waiting messages of one stream. A Kafka connection accepts the same number of open requests. */
+/** Maximum number of waiting messages of one stream. A Kafka connection has the same limit for its open requests. */
 const messagesWaitingMax = 16_384;
 const tooManyMessages = statusOf(
   'resource-exhausted',

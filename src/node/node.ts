@@ -58,7 +58,10 @@ export interface NodeQuorum {
   readonly metadata: MetadataQuorum | undefined;
   /** Sends requests to the leader of the quorum; undefined on an observer. */
   readonly client: QuorumClient | undefined;
-  /** Returns the voters and the leader of the quorum. The result is undefined until another node has responded. */
+  /**
+   * Returns the voters and the leader of the quorum. On an observer, the result is undefined until another node has
+   * responded.
+   */
   describe(): QuorumDescription | undefined;
   /** Resolves when the node knows its cluster. Only nodes with the broker role need this function. */
   brokerAccess?(): Promise<BrokerQuorumAccess>;
@@ -310,8 +313,8 @@ class Node implements RunningNode {
   }
 
   /**
-   * The listener for other nodes opens before the broker is registered. The node therefore looks up a method of the
-   * broker only at the moment when a call arrives.
+   * The listener for other nodes opens before the broker is registered. The node therefore looks up the broker's
+   * handler of a method only when a call arrives.
    */
   #peerMethods(): ReadonlyMap<string, StreamAcceptor> {
     const acceptLater =

@@ -32,7 +32,7 @@ export function startWholeNode(start: WholeNodeStart): Promise<RunningNode> {
     ...start,
     async startQuorum(apiEndpoint, peerMethods) {
       await whenListening?.();
-      // At the next start, this folder shows that the node has the broker role.
+      // At the next start, `rolesOfData` detects the broker role from this folder.
       if (config.roles.includes('broker')) await ports.disk.makeFolder(brokerFolder);
       return config.roles.includes('quorum')
         ? startVoter({ ports, config, apiEndpoint, peerMethods, onFatal })

@@ -50,8 +50,8 @@ export function onProduce(core: PartitionCore, event: ProduceEvent): void {
     return problem === undefined ? append(core, role, event) : reject(problem);
   }
   const sequence = batch.producer === undefined ? undefined : core.producers.check(batch.producer);
-  // The leader first checks whether the batch is a duplicate. The errors below mean "nothing was written". They would
-  // be wrong for a duplicate, because its records are already in the log.
+  // The leader first checks whether the batch is a duplicate. The errors below mean "nothing was written". These errors
+  // would be wrong for a duplicate, whose records are already in the log.
   if (sequence?.type === 'duplicate') return answerDuplicate(core, role, event, sequence.batch);
   const unverified = batch.isTransactional ? findTransactionProblem(core, event) : undefined;
   if (unverified !== undefined) return reject(unverified);
@@ -74,8 +74,8 @@ function append(core: PartitionCore, role: LeaderRole, event: ProduceEvent): voi
 
 /**
  * T5: the leader accepts the first batch of a transaction in this partition only after the transaction coordinator has
- * confirmed the transaction. If the sequence number of this batch is also wrong, the leader reports only the missing
- * confirmation.
+ * confirmed the transaction. If the sequence number of this batch is also wrong, the leader returns only the error
+ * about the missing confirmation.
  */
 function findTransactionProblem(
   core: PartitionCore,

@@ -118,7 +118,7 @@ export class PartitionCore {
 
   /**
    * Latest leader epoch in which the high watermark was valid. Only an unclean election after this epoch can invalidate
-   * it.
+   * the high watermark.
    */
   get highWatermarkEpoch(): LeaderEpoch | undefined {
     return this.#highWatermarkEpoch;
@@ -137,8 +137,8 @@ export class PartitionCore {
   }
 
   /**
-   * The last stable offset is never below the log start offset, even if a deleted transaction seems to be open. This
-   * happens if an unclean election removes the marker of a transaction whose records are already deleted.
+   * The last stable offset is never below the log start offset, even if a deleted transaction seems to be open. A
+   * transaction seems to be open if its records are already deleted and an unclean election then removes its marker.
    */
   get lastStableOffset(): Offset {
     const stable = this.producers.transactions.lastStableOffset(this.#highWatermark);
@@ -209,8 +209,8 @@ export class PartitionCore {
   }
 
   /**
-   * Reports an ignored message only if it belongs to another placement. Within one placement, lost and late messages
-   * are normal, and the core does not report them.
+   * Reports an ignored message only if it belongs to another placement (assignment of the replica to a broker). Within
+   * one placement, lost and late messages are normal, and the core does not report them.
    */
   reportIgnored(from: BrokerId, { type: message, placedAt }: PartitionMessage, expected: LogIndex): void {
     if (placedAt !== expected) this.emit({ type: 'placement-rejected', from, message, placedAt, expected });
@@ -255,8 +255,8 @@ export class PartitionCore {
   }
 
   /**
-   * Reports the failure if the metadata lists this replica as in sync. An earlier report may have had no effect,
-   * because the controller ignores reports of earlier leader epochs.
+   * Reports the failure of this replica to the controller if the metadata still lists the replica as in sync. An
+   * earlier report may have had no effect, because the controller ignores reports of earlier leader epochs.
    */
   reportFailure({ inSync, leader }: PartitionMetadata): void {
     const isCountedOn = leader !== undefined && inSync.includes(this.brokerId);
@@ -290,8 +290,8 @@ class LogStart {
   constructor({ logStartOffset, localLogStartOffset }: OpenedLog) {
     this.written = logStartOffset;
     this.proposed = logStartOffset;
-    // A broker deletes segments only below the committed log start offset, so the local log start offset counts as
-    // committed. However, `committed` must not exceed the stored log start offset.
+    // A broker deletes segments only below the committed log start offset, so `localLogStartOffset` counts as
+    // committed. However, `committed` must not exceed the stored `logStartOffset`.
     this.committed = localLogStartOffset < logStartOffset ? localLogStartOffset : logStartOffset;
   }
 

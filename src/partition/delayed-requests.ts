@@ -40,8 +40,8 @@ export class TickTimer {
 
   /**
    * Returns the time at which the core needs its next tick. After `start()`, the timer needs a tick to get its start
-   * time. It does not request an immediate tick, because each message would then cause an extra tick. `nowMs` is the
-   * time of the last tick. After a period without ticks, the result can therefore be in the past.
+   * time. The timer does not request this tick immediately, because each message would then cause an extra tick.
+   * `nowMs` is the time of the last tick, so the result can be in the past if that tick was long ago.
    */
   dueMs(nowMs: number, timeoutMs: number): number {
     if (this.#startedMs === undefined) return Infinity;
@@ -102,7 +102,7 @@ export class DelayedRequests<Request extends DelayedRequest> {
 
 // The produce requests that wait for an acknowledgement after the append. Requests with `acks=all` wait for the high
 // watermark, and requests with `acks=leader` wait for the written offset. Each queue acknowledges its requests in the
-// order of their arrival. A retry of an old batch therefore waits for all earlier requests in its queue.
+// order of their arrival. Even the retry of a batch with a low offset waits for all earlier requests in its queue.
 
 export interface DelayedProduce {
   readonly requestId: RequestId;

@@ -47,7 +47,7 @@ export interface ProduceEvent extends Request {
   /** If true, a batch without `verification` is rejected even if its transaction is already open in the partition. */
   readonly isOwnerUnverified?: boolean | undefined;
   /**
-   * Only markers use this field. It is the first offset of the transaction that the marker must end (T4). If the offset
+   * Only markers use this field. It is the first offset of the transaction that the marker must end (T4). If this field
    * is undefined, the producer must have no open transaction.
    */
   readonly transactionStart?: Offset | undefined;
@@ -81,8 +81,8 @@ export interface DeleteRecordsEvent extends Request {
 }
 
 /**
- * The written or the durable offset of the log has advanced. `generation` is the number of truncations of the log. The
- * core ignores an event from before the latest truncation.
+ * The written or the durable offset of the log has advanced. `generation` counts how often the log has been truncated.
+ * The core ignores an event from before the latest truncation.
  */
 export interface LogAdvancedEvent {
   readonly type: 'log-moved';
@@ -281,8 +281,9 @@ export interface InSyncProposal {
   readonly leaderEpoch: LeaderEpoch;
   readonly partitionEpoch: PartitionEpoch;
   /**
-   * Proposed in-sync replicas. The controller rejects a replica if its broker has registered again after the proposal
-   * (KIP-903). It also rejects a replica that was removed from the broker and later assigned to it again.
+   * Proposed in-sync replicas. The controller rejects a replica if the replica's broker has registered again since the
+   * leader made the proposal (KIP-903). The controller also rejects a replica that was removed from the broker and
+   * later assigned to it again.
    */
   readonly members: readonly {
     readonly brokerId: BrokerId;
@@ -322,13 +323,13 @@ export type PartitionEffect =
   | { readonly type: 'truncate'; readonly generation: number; readonly end: Offset }
   | ResetEffect
   /**
-   * Waits until the log is durable up to the log start offset, and then stores this offset. The effect deletes no
-   * records.
+   * The driver waits until the log is durable up to `logStartOffset`, and then stores this offset. The effect deletes
+   * no records.
    */
   | { readonly type: 'write-log-start'; readonly logStartOffset: Offset }
   /** Deletes the segments below this offset. Clients can no longer read them. The driver answers with `dropped`. */
   | { readonly type: 'delete-below'; readonly logStartOffset: Offset }
-  /** The driver answers with `repaired`, after all earlier effects on the log. */
+  /** Repairs the log. The driver answers with `repaired`, after all earlier effects on the log have finished. */
   | { readonly type: 'repair' }
   // Messages to other replicas:
   | { readonly type: 'send'; readonly to: BrokerId; readonly message: PartitionMessage }
@@ -359,7 +360,7 @@ export type PartitionEffect =
   | { readonly type: 'leadership-established'; readonly leaderEpoch: LeaderEpoch; readonly highWatermark: Offset }
   /** Records in this range of offsets may be lost or replaced because of an unclean election (P12). */
   | { readonly type: 'possible-loss'; readonly leaderEpoch: LeaderEpoch; readonly from: Offset; readonly to: Offset }
-  /** The follower ignored the push and requests the records again. */
+  /** The follower ignored all or part of a push, and requests the records again. */
   | { readonly type: 'push-refused'; readonly from: BrokerId; readonly logEndOffset: Offset }
   | MessageRejected
   /** This replica ignored a message that belongs to an earlier or later placement (P20). */

@@ -1,10 +1,10 @@
 /**
- * The state that a leader keeps about one follower in its leader epoch.
+ * The state that a leader keeps about one follower during one leader epoch.
  *
- * The replication session and the confirmed offsets belong to one placement of the replica, in one registration of its
- * broker (P11, P20). Within one epoch, a follower never truncates records that match the log of its leader. Confirmed
- * offsets therefore remain valid after a session ends. The follower must confirm its offsets again if it attaches with
- * a shorter log than before, or if it has left the in-sync replicas.
+ * The replication session and the confirmed offsets are valid only until the replica is removed from its broker, or the
+ * broker registers again (P11, P20). Within one epoch, a follower never truncates records that match the log of its
+ * leader. Confirmed offsets therefore remain valid after a session ends. The follower must confirm its offsets again if
+ * it attaches with a shorter log than before, or if it has left the in-sync replicas.
  */
 import { assert } from '../base/assert.ts';
 import type { Offset } from '../base/positions.ts';
@@ -97,8 +97,8 @@ export class FollowerProgress {
 
   attach({ brokerEpoch, placedAt, session, logEndOffset, creditBytes }: AttachMessage): void {
     this.#attachesSinceProgress += 1;
-    // The follower's log can end below its confirmed offset. This means that the log has failed and was reopened
-    // without a new registration.
+    // The follower's log can end below its confirmed offset. This happens if the log failed and its broker reopened it
+    // without registering again.
     if (logEndOffset < (this.confirmed?.written ?? 0)) this.confirmed = undefined;
     this.session = {
       brokerEpoch,
@@ -145,8 +145,8 @@ export class FollowerProgress {
   }
 
   /**
-   * While producers write, a follower always lacks the newest records. The lag timer therefore stops when the follower
-   * has all records that the leader had when the timer started.
+   * While producers write, a follower never reaches the leader's log end offset. The lag timer therefore stops as soon
+   * as the follower has all records that the leader had when the timer started.
    */
   updateLag(position: Offset | undefined, logEndOffset: Offset): void {
     if (this.#lagOffset !== undefined && (position ?? -1) >= this.#lagOffset) {
@@ -157,8 +157,8 @@ export class FollowerProgress {
       this.#lagOffset = logEndOffset;
       this.lagTimer.start();
     }
-    // If a follower attaches repeatedly, its messages reach the leader, but the leader's replies are probably lost. The
-    // leader therefore treats this follower as unreachable.
+    // Repeated attach messages show that the follower can reach the leader, but probably does not receive the replies.
+    // The leader therefore treats this follower as unreachable.
     if (this.session !== undefined && this.#attachesSinceProgress <= 1) this.unreachableTimer.stop();
     else if (!this.unreachableTimer.isRunning) this.unreachableTimer.start();
   }

@@ -195,7 +195,7 @@ function truncateToLeader(core: PartitionCore, role: FollowerRole, { epoch, end 
     reject(core, role, { message: 'diverged', field: 'end', value: end, why });
     return;
   }
-  // If the logs diverge below the log start offset, all records of this log must be removed.
+  // If the logs diverge below the log start offset, the follower must remove all records of its log.
   if (newEnd < Math.max(log.localLogStartOffset, core.logStart.written)) {
     resetLog(core, role, newEnd, core.producers.snapshotBelow(newEnd));
     return;
@@ -264,8 +264,8 @@ function reportProgress(core: PartitionCore, role: FollowerRole): void {
     brokerEpoch: core.brokerEpoch,
     placedAt: core.placedAt,
     // With `durability=replicated`, the leader counts written offsets. The follower confirms written offsets only after
-    // it has learned this setting and stored the marker file. That file shows that records may be acknowledged before
-    // they are flushed.
+    // it has learned this setting and created a marker file in the log's folder. That file shows that records may be
+    // acknowledged before they are flushed.
     written: metadata?.durability === 'replicated' ? log.written : log.durable,
     durable: log.durable,
     highWatermark,

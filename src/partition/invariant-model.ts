@@ -119,7 +119,7 @@ export function isSameBatch(one: AssignedBatch | undefined, other: AssignedBatch
 }
 
 // The expected contents of one log. The model follows the effects of the core and the reports of the log, so that the
-// checks can compare it with the state of the core.
+// checks can compare the model with the state of the core.
 
 interface LogState {
   readonly generation: number;

@@ -296,8 +296,8 @@ export class PartitionClusterInvariants {
   #checkCommitted(view: PartitionView, model: DurableLogModel): void {
     const { highWatermark, leaderEpoch } = view;
     const { history } = this;
-    // A clean election chooses only a replica with all committed records. This leader's high watermark from before the
-    // election is therefore still valid.
+    // A clean election chooses only a replica with all committed records. If this replica became the leader in a clean
+    // election, its earlier high watermark is therefore still valid.
     const isLeading = view.role === 'leader' && !view.isRecovering;
     if (history.isOutdated(isLeading ? leaderEpoch : view.highWatermarkEpoch)) return;
     const facts = (): Facts => ({ broker: view.brokerId, highWatermark, committed: history.end });
@@ -397,7 +397,7 @@ export class PartitionClusterInvariants {
   #checkTruncation({ view, model, localLogStartOffset }: WatchedReplica, effect: PartitionEffect): void {
     if (effect.type !== 'truncate' && effect.type !== 'reset') return;
     const from = effect.type === 'truncate' ? effect.end : offset(0);
-    // Records below the log start offset are deleted, so a truncation may remove them.
+    // Records below the log start offset already count as deleted, so a truncation may remove them.
     const keptFrom = Math.max(localLogStartOffset, effect.type === 'reset' ? effect.logStartOffset : 0);
     for (const batch of model.batchesFrom(from)) {
       if (batch.nextOffset <= keptFrom) continue;
@@ -418,8 +418,8 @@ export class PartitionClusterInvariants {
 
   /**
    * I3: the producer table of a replica equals the result of a replay of its batches. Exception: a truncation can
-   * remove the batches that evicted a producer. In that case, only one of the two tables contains the producer, and the
-   * other table must reject its retries (I6).
+   * remove the batches that caused the eviction of a producer. In that case, only one of the two tables contains the
+   * producer, and the other table must reject this producer's retries (I6).
    */
   #checkProducers(view: PartitionView, { state }: DurableLogModel): void {
     // The batches of an unreadable log cannot be replayed.
@@ -460,7 +460,7 @@ function hasSameTransactions(
 
 /**
  * Returns true if the tables agree. A producer that is in both tables must have equal entries. If a producer is in only
- * one table, the other table must reject its retries.
+ * one table, the other table must reject this producer's retries.
  */
 function isSameTable(live: ProducerTable, replayed: ProducerTable): boolean {
   if (live.evictedIdMax === undefined)

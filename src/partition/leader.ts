@@ -60,7 +60,7 @@ export function becomeLeader(core: PartitionCore, metadata: PartitionMetadata): 
 }
 
 /**
- * Returns true if another replica may have the records that this log has lost. If the log can have lost only the end of
+ * Returns true if another replica may have the records that this log has lost. If the only possible loss is the end of
  * an interrupted write, the function considers only electable replicas. Without this exception, an interrupted write
  * could leave the partition without a leader forever.
  */
@@ -185,9 +185,9 @@ function commitLogStart(core: PartitionCore, role: LeaderRole): void {
 }
 
 /**
- * Advances the high watermark to the lowest confirmed offset in the maximal in-sync set (P5), if at least
- * `min.insync.replicas` replicas are in sync (P7). The high watermark does not advance until all in-sync replicas have
- * every record of earlier leaders (P2).
+ * Advances the high watermark to the lowest confirmed offset among the current and proposed in-sync replicas (P5). At
+ * least `min.insync.replicas` replicas must be in sync (P7). The high watermark does not advance until all in-sync
+ * replicas have every record of earlier leaders (P2).
  */
 function advanceHighWatermark(core: PartitionCore, role: LeaderRole): void {
   const { metadata, log } = core;
@@ -210,8 +210,8 @@ function advanceHighWatermark(core: PartitionCore, role: LeaderRole): void {
 }
 
 /**
- * Returns the lowest confirmed offset in the maximal in-sync set. Returns undefined while fewer than
- * `min.insync.replicas` replicas are in sync (P7), or while an in-sync replica has confirmed no offset.
+ * Returns the lowest confirmed offset among the current and proposed in-sync replicas. Returns undefined while fewer
+ * than `min.insync.replicas` replicas are in sync (P7), or while an in-sync replica has confirmed no offset.
  */
 function lowestInSyncOffset(
   core: PartitionCore,
@@ -245,8 +245,9 @@ function completeRequests(core: PartitionCore, role: LeaderRole): void {
   });
 }
 
-// The leader pushes batches while its own write is still in progress, up to each follower's credit. For each follower,
-// the driver reads the batches for one push, sends them, and continues without waiting for the reply.
+// The leader pushes batches while it is still writing them to its own log. Each follower's flow control credit limits
+// the bytes. For each follower, the driver reads the batches for one push, sends them, and continues without waiting
+// for the reply.
 
 /**
  * P10, P20: the leader ignores messages from another epoch, from another placement, and from brokers without a replica.
@@ -394,8 +395,8 @@ function leaderPositions({ highWatermark, logStart }: PartitionCore): LeaderPosi
 
 /**
  * Returns true if the leader must send its high watermark and its log start offset now. If the log contains uncommitted
- * records, the leader does not send the high watermark yet, because a newer value will follow soon. If the commit is
- * slow, the leader sends the high watermark when the reply timer expires (P19).
+ * records, the leader does not send the high watermark yet, because a newer value will follow soon. If these records
+ * take long to commit, the leader sends the high watermark when the reply timer expires (P19).
  */
 function arePositionsDue(
   { highWatermark, logStart, log }: PartitionCore,
@@ -459,10 +460,9 @@ function isOutOfSync({ nowMs, limits }: PartitionCore, { lagTimer, unreachableTi
 }
 
 /**
- * Returns true if the follower can join the in-sync replicas. P8: a new in-sync replica has all records up to the high
- * watermark and up to the start of the leader epoch. The second condition is needed because a new leader can have an
- * old high watermark. P11, P20: the new in-sync replica has confirmed these records in its current placement and
- * registration.
+ * Returns true if the follower can join the in-sync replicas. P8: a new in-sync replica has all records below the high
+ * watermark. It also has all records of earlier leader epochs, because the high watermark of a new leader can be too
+ * low. P11, P20: the new in-sync replica has confirmed these records in its current placement and registration.
  */
 function canJoinInSync(core: PartitionCore, role: LeaderRole, progress: FollowerProgress): boolean {
   const { metadata, highWatermark, logStart } = core;
@@ -508,8 +508,8 @@ function recover(core: PartitionCore, role: LeaderRole, recovery: LeaderRecovery
 
 /**
  * Returns the first offset at which committed records may be lost. If this replica missed an earlier unclean election,
- * its whole log may differ from the log of the leader that was elected then. In that case, the function returns the
- * start of the log.
+ * its whole log may differ from the log of the leader from that election. In that case, the function returns the start
+ * of the log.
  */
 function firstUncertainOffset(core: PartitionCore, { previousUncleanEpoch }: PartitionMetadata): Offset {
   const isOutdated = previousUncleanEpoch !== undefined && previousUncleanEpoch > (core.highWatermarkEpoch ?? -1);

@@ -143,8 +143,8 @@ export class ReplicaLog {
   }
 }
 
-// Counts the bytes below a given offset, but only those that were appended after the replica was opened. The number is
-// exact for recent offsets. For older offsets, the number can be lower than the exact value, but never higher.
+// Counts the bytes below a given offset, but only the bytes that were appended after the replica was opened. The number
+// is exact for recent offsets. For older offsets, the number can be lower than the exact value, but never higher.
 
 interface Mark {
   readonly offset: Offset;
@@ -210,8 +210,8 @@ class CumulativeBytes {
 
 // Finds the offset where two logs diverge (KIP-101, KIP-279, KIP-320). Each exchange between follower and leader
 // removes at least one epoch from the follower's log, so the number of exchanges is limited. High watermarks cannot
-// show where logs diverge: the high watermark of a follower lags behind, so the leader may already have acknowledged
-// records above it.
+// show where logs diverge: a follower learns the high watermark late, so the leader may already have acknowledged
+// records above the follower's value.
 
 export type LocalLog = Pick<ReplicaLog, 'epochs' | 'localLogStartOffset' | 'logEndOffset'>;
 
@@ -243,7 +243,7 @@ export function compareWithFollower(
 export function findTruncationOffset(own: LocalLog, shared: EpochEnd): Offset {
   const found = own.epochs.endOf(shared.epoch, own.logEndOffset);
   // All records of the follower's log have later epochs than the epoch in the leader's answer, so the follower removes
-  // all of them.
+  // all its records.
   if (found === undefined) return own.localLogStartOffset;
   const end = found.epoch === shared.epoch && shared.end < found.end ? shared.end : found.end;
   assert(end <= own.logEndOffset, 'P9: a truncation must shorten the log', () => ({

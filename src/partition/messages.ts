@@ -20,7 +20,10 @@ export interface ReplicationSession {
 /** Follower to leader: starts a session, and reports the end of the follower's log. */
 export interface AttachMessage extends ReplicationSession {
   readonly type: 'attach';
-  /** Only leaders of earlier releases use this field. These leaders compare the directory instead of the placement. */
+  /**
+   * Only leaders of earlier releases use this field. These leaders identify the follower's log by `directory` instead
+   * of `placedAt`.
+   */
   readonly directory: DirectoryId;
   /** Leader epoch of the last record in the follower's log; undefined if this log is empty. */
   readonly lastEpoch: LeaderEpoch | undefined;
@@ -147,7 +150,7 @@ export function findReplicaHelloProblem(
 
 /**
  * Each stream assigns the numbers from 0 to `partitionNumbersMax` - 1 to its partitions. After the last number, the
- * sender starts again at 0 and replaces the oldest assignments.
+ * sender reuses the numbers, starting at 0.
  */
 export const partitionNumbersMax = 65_536;
 
@@ -172,13 +175,13 @@ export type ReplicaFrame =
   | { readonly type: 'hello'; readonly hello: ReplicaHello }
   | {
       readonly type: 'messages';
-      /** The sender needs an acknowledgement so that it can detect a broken connection. */
+      /** True if the receiver must acknowledge this frame, so that the sender can detect a broken connection. */
       readonly requestsAck: boolean;
       /** True in the last frame before the sender closes an idle stream. */
       readonly isFinal: boolean;
       /**
-       * True if the sender has noticed that a connection between the two brokers was lost. The receiver handles this
-       * loss before the messages of the frame.
+       * True if the sender has noticed that a connection between the two brokers was lost. The receiver handles the
+       * lost connection before it handles the messages of the frame.
        */
       readonly hasConnectionLoss: boolean;
       /**
@@ -200,13 +203,13 @@ export interface ReadBatchesRequest {
 
 export interface ReadBatchesResponse {
   /**
-   * The bytes begin with the batch that contains the requested offset. If no batch contains it, they begin with the
-   * next batch. The bytes are empty when the log ends at or before the requested offset.
+   * The bytes begin with the batch that contains the requested offset. If no batch contains that offset, the bytes
+   * begin with the next batch. The bytes are empty when the log ends at or before the requested offset.
    */
   readonly ownedBatches: Uint8Array;
   /**
-   * Leader epoch of this replica. It is set only if the replica leads and knows that all records of earlier leaders are
-   * committed.
+   * Leader epoch of the responding replica. The field is set only if the replica leads and knows that all records of
+   * earlier leaders are committed.
    */
   readonly leaderEpoch: LeaderEpoch | undefined;
 }

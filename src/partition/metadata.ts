@@ -49,8 +49,8 @@ export interface PartitionMetadata {
    */
   readonly previousUncleanEpoch: LeaderEpoch | undefined;
   /**
-   * Value of `min.insync.replicas`, but at most the number of replicas. Replicas that a running reassignment is adding
-   * do not count.
+   * Value of `min.insync.replicas`, but at most the number of replicas. That number excludes the replicas that a
+   * running reassignment is adding.
    */
   readonly inSyncMin: number;
   /** Selects whether the high watermark counts flushed offsets or written offsets. */

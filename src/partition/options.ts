@@ -108,7 +108,7 @@ export interface PossibleLoss {
 export interface ReopenedLog {
   /**
    * Leader epoch in which this replica must not lead again. This log may have lost records when its writes failed, and
-   * other replicas may still have them.
+   * other replicas may still have these records.
    */
   readonly lastLedEpoch: LeaderEpoch | undefined;
   /**
@@ -116,7 +116,10 @@ export interface ReopenedLog {
    * ignore sessions with the same or a lower id.
    */
   readonly session: number;
-  /** Reopening the log does not clear a possible loss. It remains until another leader has restored the replica. */
+  /**
+   * Reopening the log does not clear a possible loss. The field stays set until another leader has restored the
+   * replica.
+   */
   readonly possibleLoss: PossibleLoss | undefined;
 }
 

@@ -109,7 +109,7 @@ function onTruncated(core: PartitionCore, { generation, producers }: EventOf<'lo
   const { role, log } = core;
   log.onTruncated(generation);
   core.replaceProducers(producers);
-  // The truncation may have delayed the start of the replica's new role.
+  // The replica may have waited for the end of the truncation to start its new role.
   if (role.name !== 'follower') updateRole(core);
   // After the truncation, the follower compares its log with the leader's log again, because the logs may also differ
   // in an earlier epoch.
@@ -201,7 +201,7 @@ function updateRole(core: PartitionCore): void {
   if (isHere && core.failure === 'damaged') core.reportFailure(metadata);
   if (!isHere || metadata.leader === undefined || core.failure !== undefined) return becomeIdle(core);
   if (metadata.leader !== core.brokerId) return becomeFollower(core, metadata, metadata.leader);
-  // If a truncation is in progress, the replica waits until it ends and then selects its role again.
+  // If a truncation is in progress, the replica waits until the truncation ends, and then selects its role again.
   if (core.log.isTruncating || metadata.leaderEpoch <= (core.fencedEpoch ?? -1)) return becomeIdle(core);
   becomeLeader(core, metadata);
 }

@@ -4,11 +4,11 @@
  * The producer table depends only on the batches of the log and their order. The producer table includes uncommitted
  * batches, and is rebuilt when the log is truncated.
  *
- * A full table evicts the producer that has been idle for the longest time. An evicted producer may still retry a
- * batch, and the leader must not write it twice. To recognise such retries, the table keeps the greatest id and the
+ * A full table evicts a producer that has been idle for a long time. An evicted producer may still retry a batch, and
+ * the leader must not write that batch twice. To recognise such retries, the table keeps the greatest id and the
  * greatest epoch of all evicted producers. The first batch of an unknown producer must have a greater id or a greater
- * epoch (I6). After an eviction, some Kafka clients keep their producer id and continue with the next epoch. A producer
- * with an open transaction is never evicted.
+ * epoch (I6). The epoch matters because some Kafka clients keep their producer id after an eviction and continue with
+ * the next epoch. A producer with an open transaction is never evicted.
  */
 import { assert } from '../base/assert.ts';
 import { producerId, type ProducerId } from '../base/ids.ts';
@@ -20,7 +20,10 @@ import { numbersOf, PartitionTransactions, transactionsFrom, type TransactionTab
 export type SequenceProblem =
   | { readonly type: 'fenced-producer-epoch'; readonly producerEpoch: number }
   | { readonly type: 'out-of-order-sequence'; readonly expected: number }
-  /** The producer was evicted, or its earlier batches are missing. The producer needs a new producer id. */
+  /**
+   * The producer was evicted, or its earlier batches are missing. The producer needs a new producer id or a higher
+   * epoch.
+   */
   | { readonly type: 'unknown-producer' }
   /** The batch is in the log, but its offset is no longer in the table. */
   | { readonly type: 'duplicate-sequence' };
@@ -92,7 +95,7 @@ export class ProducerSequences {
       assert(state.batches.length > 0, 'a producer in the table must have a batch', () => ({ ...state }));
       this.#producers.set(state.producerId, state);
     }
-    // The snapshot may contain too many producers if a release with a larger table has written it.
+    // The snapshot may contain too many producers if it was written by an Odradek release with a larger `producersMax`.
     while (this.#producers.size > this.#options.producersMax && this.#evictOldest());
   }
 
@@ -147,7 +150,7 @@ export class ProducerSequences {
       lastOffset,
     });
     const batches = [...kept, { baseSequence, lastSequence, baseOffset, nextOffset }];
-    // The function deletes the producer first, so that the new entry becomes the last entry of the map.
+    // Deleting the old entry first ensures that the new entry becomes the last entry of the map.
     this.#producers.delete(producerId);
     this.#producers.set(producerId, { producerId, producerEpoch, batches });
     if (this.#producers.size > producersMax) this.#evictOldest();
@@ -283,7 +286,7 @@ function encodeTable({ producers, evictedIdMax, evictedEpochMax }: ProducerTable
   return new Uint8Array(view.buffer);
 }
 
-/** The caller has verified the checksum of the bytes. */
+/** Decodes a producer table, or returns undefined if it is malformed. The caller has verified the checksum. */
 export function decodeProducers(borrowedBytes: Uint8Array): ProducerTable | undefined {
   const view = new DataView(borrowedBytes.buffer, borrowedBytes.byteOffset, borrowedBytes.byteLength);
   if (view.byteLength < headBytes) return undefined;
@@ -323,7 +326,7 @@ function decodeWithTransactions(borrowedBytes: Uint8Array, view: DataView): Prod
   const numbersAt = 1 + numberBytes + readPosition(view, 1);
   const numbersBytes = view.byteLength - numbersAt;
   if (!(numbersBytes >= 0) || numbersBytes % numberBytes !== 0) return undefined;
-  // A table in form 4 cannot contain another table in form 4.
+  // A table in `transactionsForm` cannot contain another table in that form.
   if (numbersAt === 1 + numberBytes || view.getUint8(1 + numberBytes) === transactionsForm) return undefined;
   const table = decodeProducers(borrowedBytes.subarray(1 + numberBytes, numbersAt));
   const numbers: number[] = [];

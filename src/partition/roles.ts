@@ -1,5 +1,5 @@
 /**
- * The three roles of a replica and their state, and the in-sync replicas of a leader.
+ * The state of a replica in each role (idle, follower, leader), and the leader's list of in-sync replicas.
  */
 import { assert } from '../base/assert.ts';
 import type { BrokerId } from '../base/ids.ts';
@@ -72,9 +72,9 @@ export const idle: IdleRole = { name: 'idle' };
  * The in-sync replicas, as the leader knows them. `committed` is the list in the metadata. `maximal` also contains the
  * replicas that the leader has proposed to add, because the controller may already have accepted the proposal.
  *
- * The high watermark therefore also waits for a proposed replica, until the leader receives a new partition epoch. If
- * the controller rejects the proposal, the leader removes the proposed replicas from `maximal` immediately. Exception:
- * they stay if the outcome of an earlier proposal is unknown.
+ * The high watermark waits for all replicas in `maximal`. A proposed replica stays in `maximal` until the leader
+ * receives a new partition epoch. If the controller rejects the proposal, the leader removes the proposed replicas from
+ * `maximal` immediately. Exception: they stay if the outcome of an earlier proposal is unknown.
  */
 export class InSyncReplicas {
   #committed: readonly BrokerId[];
@@ -135,7 +135,7 @@ export class InSyncReplicas {
     this.#inFlight = undefined;
     if (outcome !== 'refused') this.#isUncertain = true;
     else if (!this.#isUncertain) this.#proposed.clear();
-    // The retry timer also runs after an accepted proposal, until new metadata arrives.
+    // Start the retry timer even if the proposal was accepted. A new partition epoch stops the timer.
     this.retryTimer.start();
   }
 }

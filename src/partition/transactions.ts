@@ -71,9 +71,9 @@ export class PartitionTransactions {
     for (const transaction of open) this.#open.set(transaction.producerId, transaction);
     this.#ended = [...ended];
     this.#aborted = [...aborted];
-    // A stored table does not contain `missingBelow`. A full table removes its older half. If the stored table is at
-    // least half full, it may therefore lack older transactions. The markers of the removed transactions are below the
-    // first remaining marker.
+    // `missingBelow` is not stored, so estimate it. A full table removes its older half, so a table that is at least
+    // half full may lack older transactions. The markers of the removed transactions are below the first remaining
+    // marker.
     if (this.abortedCount >= abortedMax / 2) this.#missingBelow = this.#abortedAt(0)[2];
   }
 
@@ -104,7 +104,7 @@ export class PartitionTransactions {
     return this.#open.get(producer);
   }
 
-  /** Returns undefined if the partition has no transactions. */
+  /** Returns a copy of the table, or undefined if the table is empty. */
   snapshot(): TransactionTable | undefined {
     const isEmpty = this.#open.size === 0 && this.#ended.length === 0 && this.#aborted.length === 0;
     if (isEmpty && this.#coordinatorEpochs.every((epoch) => epoch === 0)) return undefined;
@@ -155,8 +155,7 @@ export class PartitionTransactions {
   }
 
   /**
-   * Finds the partition of `__transactions` that this producer uses. Returns the highest coordinator epoch in the
-   * markers from the coordinators of that partition.
+   * Returns the highest coordinator epoch seen in a marker from the `__transactions` partition that this producer uses.
    */
   coordinatorEpochOf(producer: ProducerId): number {
     return this.#coordinatorEpochs[coordinatorPartitionOf(producer)] ?? 0;
@@ -261,7 +260,7 @@ export function numbersOf({ coordinatorEpochs, open, ended, aborted }: Transacti
 const openNumbers = 3;
 const endedNumbers = 2;
 
-/** Returns undefined if the number of elements does not match the counts. */
+/** Reverses `numbersOf`. Returns undefined if the length of the list does not match the counts in it. */
 export function transactionsFrom(numbers: readonly number[]): TransactionTable | undefined {
   const coordinatorEpochs = numbers.slice(0, transactionPartitions);
   const [openCount = NaN, endedCount = NaN, abortedCount = NaN, ...rest] = numbers.slice(transactionPartitions);

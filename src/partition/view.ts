@@ -49,10 +49,7 @@ export class PartitionView {
     return this.#core.metadata;
   }
 
-  /**
-   * The state that this core passes to the next core. The next core needs this state if the broker reopens the log
-   * without a new registration.
-   */
+  /** The state that the replica's new core needs if the broker reopens the log without registering again. */
   get reopenState(): ReopenedLog {
     const { fencedEpoch, session, possibleLoss, role } = this.#core;
     // The driver may read this state after the log has failed, but before the core receives `log-failed`.
@@ -195,7 +192,10 @@ export class PartitionView {
     return role.followers.get(broker)?.isCurrentSession(session) === true;
   }
 
-  /** Returns the confirmed offsets of each follower. The list is empty if this replica is not the leader. */
+  /**
+   * Returns the offsets that each follower has confirmed to the leader. The list is empty if this replica is not the
+   * leader.
+   */
   followers() {
     const { role } = this.#core;
     if (role.name !== 'leader') return [];

@@ -19,7 +19,7 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Cores must not use this function. They have no clock, and receive the time with their events. */
+/** Resolves after `delayMs`. A core must not call this function: a core gets the time only from its events. */
 export function delay(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => {
     clock.callAfterMs(delayMs, resolve);

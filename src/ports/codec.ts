@@ -1,5 +1,5 @@
 /**
- * The interface between values and encoded bytes. `node/` passes the codecs of `wire/` to the drivers, so drivers do
+ * The interface for encoding and decoding messages. `node/` passes the codecs of `wire/` to the drivers, so drivers do
  * not depend on message formats.
  */
 import type { Result } from '../base/result.ts';
@@ -7,7 +7,7 @@ import type { Result } from '../base/result.ts';
 export interface Undecodable {
   readonly type: 'undecodable';
   readonly why: string;
-  /** Name of the invalid field in the proto file; undefined if the bytes are not a valid message. */
+  /** Name of the invalid field, as spelled in the proto file; undefined if the bytes are not a valid message. */
   readonly field?: string;
 }
 

@@ -83,7 +83,7 @@ export interface DiskFile {
   close(): Promise<void>;
 }
 
-/** Only the code of Odradek creates paths, so an invalid path is a bug. */
+/** Splits a path into its names. Only Odradek's own code builds paths, so an invalid path is a bug. */
 export function diskPathNames(path: string): readonly string[] {
   if (path === '') return [];
   const names = path.split('/');

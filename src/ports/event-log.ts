@@ -39,8 +39,9 @@ export class LimitedWarnings {
   }
 
   /**
-   * `wanted` is the reason of the warning. The reason must not contain text from clients that have not logged in.
-   * Otherwise, a client could send many different texts, fill all `reasonsMax` places, and so hide other warnings.
+   * Logs a warning, unless the limit suppresses it. `wanted` is the reason for the warning. The reason must not contain
+   * text from clients that have not logged in. Otherwise, a client could send many different texts, reach `reasonsMax`,
+   * and so hide other warnings.
    */
   emit(wanted: string, sentence: string, facts: Facts): void {
     const nowMs = this.#nowMs();

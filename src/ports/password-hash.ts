@@ -15,7 +15,7 @@ export interface PasswordHash {
   authenticate(hash: HashName, key: Uint8Array, bytes: Uint8Array): Uint8Array;
   /** PBKDF2 (RFC 8018). One call takes milliseconds of CPU time. */
   derive(hash: HashName, password: PasswordToHash): Promise<Uint8Array>;
-  /** The duration of the comparison does not depend on the bytes. */
+  /** Compares the bytes in constant time. */
   isEqual(one: Uint8Array, other: Uint8Array): boolean;
   /** Returns bytes that an attacker cannot predict. */
   secretBytes(length: number): Uint8Array;

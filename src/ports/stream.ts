@@ -32,8 +32,8 @@ export interface StreamHandlers {
 
 interface SharedHalf {
   /**
-   * Number of bytes that the handler can still send. The last message can be larger than this number, so the number can
-   * become negative. After the stream has closed, the number is 0.
+   * Number of bytes that the handler can still send. The number becomes negative if the handler sends a message that is
+   * larger than the remaining credit. After the stream has closed, the number is 0.
    */
   readonly creditBytes: number;
   /** `send` asserts that the credit is positive. If the stream is closed, `send` drops the message without an error. */
@@ -59,8 +59,8 @@ export interface AcceptedStream extends SharedHalf {
   /**
    * Lowers the maximum size of received messages for a client that has not logged in; `Infinity` removes this limit.
    * The stream closes as soon as a length prefix announces a larger message. This method exists only on streams that
-   * buffer incomplete frames (`listenFrames`). Other streams have no such limit, so the handler must also check the
-   * size of complete messages.
+   * buffer incomplete frames (`listenFrames`). For other streams, the handler must itself check the size of complete
+   * messages.
    */
   setLoginBytesMax?(bytesMax: number): void;
 }
@@ -110,7 +110,7 @@ export interface ListenOptions {
 export interface FrameListenOptions {
   /** The endpoint on which to listen. If the port is 0, the listener chooses a free port. */
   readonly endpoint: string;
-  /** An incoming connection has an empty method name and no headers. */
+  /** Accepts each connection as a stream with an empty method name and no headers. */
   readonly accept: StreamAcceptor;
 }
 
@@ -118,8 +118,8 @@ export interface Listener {
   /** Endpoint of the listener, with the port that it uses. */
   readonly endpoint: string;
   /**
-   * The promise resolves when all open streams have ended. After `graceMs`, the listener resets the streams that are
-   * still open.
+   * Closes the listener, and resolves when all open streams have ended. After `graceMs`, the listener resets the
+   * streams that are still open.
    */
   close(graceMs: number): Promise<void>;
 }

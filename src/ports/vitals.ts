@@ -5,7 +5,7 @@
 export interface Vitals {
   /** Free space and size of the disk; undefined if the system does not report them. */
   readonly disk: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
-  /** Longest delay of a timer within the last minute. */
+  /** Longest time by which a timer fired late within the last minute. */
   readonly eventLoopDelayMsMax: number;
   /** Largest jump of the wall clock within the last minute; negative if the clock was set back. */
   readonly clockSetMs: number;

@@ -58,7 +58,7 @@ export async function readFoundingFile(options: FoundingFileOptions): Promise<Fo
   return checked.value;
 }
 
-/** The promise resolves when the first voter set is durable and the directory belongs to the cluster of this set. */
+/** Stores the first voter set durably, and then records its cluster id in the directory. */
 export async function writeFoundingFile(options: FoundingFileOptions, founding: FoundingSet): Promise<void> {
   const { disk, directory, codec } = options;
   await replaceFiles(disk, directory.folder, [{ name: fileName, ownedBytes: codec.encode(founding) }]);
@@ -92,8 +92,8 @@ export interface BootstrapDriverOptions {
 export const bootstrapRetryMs = 50;
 const introduceTimeoutMs = 1000;
 /**
- * If voters are still missing after this time, the driver logs a warning. If all voters start together, they create the
- * cluster before this time has passed.
+ * If some voters have still not replied after this time, the driver logs a warning. If all voters start together, they
+ * create the cluster before this time has passed.
  */
 const reportMissingAfterMs = 3000;
 
@@ -198,7 +198,7 @@ export class BootstrapDriver {
     }
   }
 
-  /** Sends one request at a time to each voter. */
+  /** Sends an `IntroduceRequest` to a voter, unless an earlier request to that voter is still pending. */
   async #introduce(effect: Extract<BootstrapEffect, { type: 'request' }>): Promise<BootstrapEvent | undefined> {
     const { to, round, request } = effect;
     if (this.#pendingRequests.has(to) || this.#ended) return undefined;

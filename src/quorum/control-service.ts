@@ -156,8 +156,7 @@ function acceptObservers(options: FollowServiceOptions): StreamAcceptor {
 
 /**
  * Sends the metadata log to an observer. If the log no longer contains the first requested entry, the stream starts
- * with a snapshot. A voter without a leader closes the stream. Such a voter may be disconnected from the quorum, so its
- * log may be outdated.
+ * with a snapshot. If this voter knows no leader, it closes the stream, because its log may be outdated.
  */
 class ObserverStream implements StreamHandlers {
   readonly #options: FollowServiceOptions;

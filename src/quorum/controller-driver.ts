@@ -1,6 +1,6 @@
 /**
- * The driver of the metadata controller: passes requests and time to the controller, proposes its batches, and sends
- * its replies.
+ * The driver of the metadata controller. The driver passes requests and clock ticks to the controller, proposes the
+ * controller's batches to Raft, and sends the replies.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { isDialable } from '../base/endpoint.ts';
@@ -54,7 +54,9 @@ const tickMsMax = 250;
 const tickMsMin = 100;
 const portCheckMsMax = 500;
 const pendingMax = 8192;
-/** While the log writes one batch, the controller can send the next batch to the log. */
+/**
+ * Maximum number of batches in flight. The controller can propose the next batch while Raft commits the previous one.
+ */
 const proposedMax = 2;
 /**
  * At most `pendingMax` requests are pending, and the event queue is larger than that. The queue therefore always has
@@ -118,7 +120,7 @@ export class ControllerDriver implements LeaderOnlyService {
     return { type: 'done', index: outcome.revision, reply: this.#options.codecs.reply.encode(outcome) };
   }
 
-  /** Handles a request of this node without encoding it. */
+  /** Passes a decoded request to the controller. Callers on this node use this method to avoid encoding. */
   decide(call: ControlCall): Promise<ControlOutcome> {
     if (this.#isStopped) return Promise.resolve(notServed({ type: 'not-serving' }));
     const callId = (this.#lastCallId += 1);

@@ -29,8 +29,8 @@ export interface LeaderClientOptions {
 /** Delay between two attempts while the quorum has no leader. */
 const retryMs = 50;
 /**
- * A linearizable read fails if the quorum has no leader for this time. The limit is short, so that the client still has
- * time to repeat the read with the consistency `local`.
+ * A linearizable read fails if the quorum has had no leader for this long. The limit is short, so that the client still
+ * has time to repeat the read with the consistency `local`.
  */
 const leaderlessReadMsMax = 2_000;
 
@@ -132,8 +132,8 @@ export class LeaderClient {
 }
 
 /**
- * Adjusts the reply to the last attempt when an earlier attempt had an unknown outcome. The earlier attempt may still
- * take effect. If the last attempt did not succeed, the outcome of the request is therefore unknown.
+ * Builds the final reply after an earlier attempt had an unknown outcome. That attempt may still take effect. So if the
+ * last attempt failed, the outcome of the whole request is unknown.
  */
 function withUnknownOutcome(reply: LeaderReply): LeaderReply {
   return reply.type === 'done' ? { ...reply, followsUnknownOutcome: true } : outcomeUnknown;
@@ -198,8 +198,8 @@ async function forward(
 }
 
 /**
- * Returns true if the controller refused the last attempt. An earlier attempt may still succeed, so the caller must not
- * report this refusal as the result of the request.
+ * Returns true if the controller refused the last attempt. If an earlier attempt may still succeed, the caller must not
+ * report this refusal as the result.
  */
 function isRefusal(reply: ControlOutcome): boolean {
   return reply.type === 'decided' && reply.outcome.type === 'refused';

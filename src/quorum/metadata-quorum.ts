@@ -1,6 +1,6 @@
 /**
- * The interface through which services use the metadata: requests to the controller, and the metadata images of this
- * node.
+ * The interface through which services use the metadata: requests to the controller, and this node's copy of the
+ * cluster metadata.
  */
 import type { LogIndex } from '../base/positions.ts';
 import { ok, refused, type Result } from '../base/result.ts';
@@ -31,7 +31,7 @@ export type RevisionProblem =
   { readonly type: 'behind'; readonly revision: LogIndex } | { readonly type: 'stopping' };
 
 export interface MetadataQuorum {
-  /** The metadata image of this node. It may be older than the image of the leader. */
+  /** This node's copy of the cluster metadata. The copy may be older than the leader's. */
   readonly image: MetadataImage;
   /** Sends a request to the controller. If no controller answers, the method stops retrying after `waitMs`. */
   request(request: MetadataRequest, waitMs: number): Promise<MetadataReply>;
@@ -107,7 +107,10 @@ interface VoterMetadataOptions {
   readonly clock: Clock;
 }
 
-/** The metadata of a voter: requests go to the leader, and images come from the voter's own state machine. */
+/**
+ * Gives a voter access to the cluster metadata: requests go to the leader, and images come from the voter's own state
+ * machine.
+ */
 export class VoterMetadata implements MetadataQuorum {
   readonly #options: VoterMetadataOptions;
   readonly #revisionWaiters: RevisionWaiters;
@@ -135,7 +138,7 @@ export class VoterMetadata implements MetadataQuorum {
     return refused(reply.type === 'refused' ? reply.problem : { type: 'not-leader', leader: undefined });
   }
 
-  /** Returns undefined if no controller answered in time. */
+  /** Sends a broker heartbeat to the controller. Returns undefined if no controller answered in time. */
   async heartbeat(heartbeat: BrokerHeartbeat, waitMs: number): Promise<HeartbeatReply | undefined> {
     const outcome = await requestController(this.#options, { type: 'heartbeat', heartbeat }, waitMs);
     return outcome.type === 'heard' ? outcome : undefined;

@@ -1,6 +1,6 @@
 /**
- * The metadata of a node without a vote, such as a broker: the node follows the committed log of a voter, and sends
- * commands to the voters.
+ * Access to the cluster metadata for a node that is not a voter, such as a broker. The node replicates the committed
+ * log from one voter, and sends commands to the voters.
  */
 import { assert, assertUnreachable, FaultError } from '../base/assert.ts';
 import type { ClusterId } from '../base/ids.ts';
@@ -80,7 +80,7 @@ export class CommandStream {
     this.#options = options;
   }
 
-  /** The caller must set a time limit, because this method has none. */
+  /** Queues a command for sending. This method has no timeout, so the caller needs its own. */
   request(request: MetadataRequest): Promise<CommandOutcome> {
     if (this.#waiting.length >= commandsWaitingMax) return Promise.resolve(overloaded);
     return new Promise((resolve) => {
@@ -282,7 +282,7 @@ export class MetadataObserver implements MetadataQuorum {
     return revision === undefined ? refused(notSent.problem) : ok(revision);
   }
 
-  /** Returns undefined if no controller answered in time. */
+  /** Sends a broker heartbeat to the controller. Returns undefined if no controller answered in time. */
   heartbeat(heartbeat: BrokerHeartbeat, waitMs: number): Promise<HeartbeatReply | undefined> {
     const { heartbeatRequest, heartbeatReply } = this.#options.codecs;
     const request = heartbeatRequest.encode(heartbeat);

@@ -2,8 +2,8 @@
  * Access control for the port that serves other nodes. This file defines the roles that each service requires, and the
  * commands that each node may send.
  *
- * The commands of a voter are not restricted, because a voter could write any metadata as the leader anyway. A node
- * without the role `quorum` can send commands about its own broker, and commands that its clients have requested.
+ * The commands of a voter are not restricted, because a voter could become the leader and then write any metadata. A
+ * node without the role `quorum` can send commands about its own broker, and commands that its clients have requested.
  * Without TLS, the port is open only to processes of this machine, and there are no restrictions.
  */
 import { assert } from '../base/assert.ts';
@@ -47,9 +47,9 @@ function restricted(method: string, accept: StreamAcceptor): StreamAcceptor {
 }
 
 /**
- * A node with the role `quorum` can send every command. The table applies to all other nodes. If the value is `broker`,
- * a broker can send the command only about itself. If the value is `user`, every node can send the command, because
- * each node forwards the commands of its users.
+ * A node with the role `quorum` can send every command. The table applies to all other nodes. The value `broker` means
+ * that a broker can send the command only about itself. The value `user` means that every node can send the command,
+ * because each node forwards the commands of its users.
  */
 const senders: Readonly<Record<MetadataCommand['type'], 'broker' | 'user'>> = {
   'create-topic': 'user',
@@ -77,8 +77,8 @@ export function refuseCommand(identity: Identity | undefined, command: MetadataC
 }
 
 /**
- * Returns an error if the caller may not send messages for this broker. A voter may send messages for every broker,
- * because voters forward messages to the leader.
+ * Returns an error if the caller may not send messages on behalf of `broker`. A voter may send them on behalf of any
+ * broker, because voters forward messages to the leader.
  */
 export function refuseBroker(identity: Identity | undefined, broker: NodeId): Status | undefined {
   const isVoter = identity?.type === 'node' && identity.roles.includes('quorum');

@@ -174,7 +174,9 @@ interface PeerAcceptorOptions {
   readonly clock: Pick<Clock, 'monotonicMs' | 'callAfterMs'>;
   readonly codecs: QuorumCodecs;
   readonly eventLog: EventLog;
-  /** Returns this voter; undefined until the voter belongs to a cluster, and after the voter has stopped. */
+  /**
+   * Returns the local voter. Returns undefined until the voter belongs to a cluster, and after the voter has stopped.
+   */
   readonly self: () => LocalVoter | undefined;
   readonly onMessage: (sender: PeerSender, message: RaftMessage) => void;
 }
@@ -189,10 +191,7 @@ export interface PeerSender {
  * peer only once.
  */
 const refusedPeersMax = 64;
-/**
- * A peer opens two streams. After a reconnect, its two old streams also count, until this voter detects that they are
- * broken.
- */
+/** A peer opens two streams. After the peer reconnects, its two old streams may still look open to this voter. */
 const streamsPerVoterMax = 4;
 /**
  * Minimum time between two acknowledgements on a stream. This time must be much shorter than `ackTimeoutMs`, and much
@@ -226,8 +225,8 @@ export class PeerAcceptor {
   readonly accept: StreamAcceptor = (incoming, stream) => this.#handlers(incoming, stream);
 
   /**
-   * Sends the message on the stream on which the peer sent its latest message. If the peer has no open stream from this
-   * directory with flow-control credit, the acceptor drops the message.
+   * Replies on the stream that the peer used last. The stream must have the directory id `to.directoryId` and
+   * flow-control credit. If there is no such stream, the acceptor drops the message.
    */
   answer(to: PeerSender, message: RaftMessage): void {
     const [stream] =
@@ -237,7 +236,7 @@ export class PeerAcceptor {
     stream?.send([this.#options.codecs.reply.encode(message)]);
   }
 
-  /** Returns the directory id from which the peer sent its latest message, or undefined if it has no open stream. */
+  /** Returns the peer's directory id on the stream that it used last, or undefined if it has no open stream. */
   latestDirectoryOf(peer: VoterId): DirectoryId | undefined {
     return this.#streamsOf(peer)[0]?.[1].hello.fromDirectory;
   }
@@ -252,7 +251,7 @@ export class PeerAcceptor {
     for (const stream of open) stream.close(statusOf('unavailable', 'the voter is stopping'));
   }
 
-  /** The stream with the latest message comes first. */
+  /** Returns the open streams from the peer. The stream with the latest message comes first. */
   #streamsOf(peer: VoterId): readonly (readonly [AcceptedStream, AcceptedStreamState])[] {
     const streams = [...this.#open].filter(([, { hello }]) => hello.from === peer);
     return streams.sort(([, one], [, other]) => other.receivedMs - one.receivedMs);
@@ -438,9 +437,10 @@ export class PeerConnections {
   }
 
   /**
-   * If the disk of a peer was replaced, this voter learns the new directory id only from the log. Until then, the peer
-   * refuses the streams of this voter. But if the peer is the leader, it needs replies to send that part of the log. A
-   * reply to an unknown directory therefore goes back on a stream that the peer has opened.
+   * Sends a Raft message to a peer. If the disk of the peer was replaced, this voter learns the new directory id only
+   * from the log. Until then, the peer refuses the streams of this voter. But if the peer leads, it cannot replicate
+   * the log to this voter without replies. So a reply to an unknown directory id uses a stream that the peer has
+   * opened.
    */
   send(to: VoterId, message: RaftMessage, toDirectory?: DirectoryId): void {
     const connections = this.#connections.get(to);

@@ -1,5 +1,6 @@
 /**
- * The driver of the Raft core: passes events to it, performs its effects, and answers the requests of this node.
+ * The driver of the Raft core: passes events to the core, performs its effects, and answers requests from other
+ * components of this node.
  *
  * All effects that depend on the state machine run one after the other, so a reply is never sent before its entry is
  * applied.
@@ -345,8 +346,8 @@ function eventOf(request: RaftRequest | ProposeRequest, requestId: number): Raft
 }
 
 /**
- * When the driver stops, each pending request gets this reply. The outcome of a proposal is unknown, because other
- * voters may still commit it.
+ * Returns the reply for a request that is still pending when the driver stops. The outcome of a proposal is unknown,
+ * because other voters may still commit it.
  */
 function replyWhenStopped({ type }: RaftRequest | ProposeRequest): LeaderReply {
   if (type === 'read-index') return notServing;

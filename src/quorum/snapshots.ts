@@ -24,9 +24,9 @@ export interface QuorumStateMachine {
    * command, because a state machine cannot skip a committed command.
    */
   apply(commands: readonly CommittedCommand[], upTo: LogIndex): readonly Uint8Array[];
-  /** The caller owns the returned bytes. */
+  /** Encodes the state as a snapshot. The caller owns the returned bytes. */
   snapshot(): Uint8Array;
-  /** The method throws a FaultError if the snapshot is invalid. */
+  /** Replaces the state with the snapshot. Throws a FaultError if the snapshot is invalid. */
   restore(ownedSnapshot: Uint8Array): void;
 }
 
@@ -171,7 +171,10 @@ export class SnapshotManager {
     this.#onAdvance();
   }
 
-  /** The promise resolves with undefined if the store received a newer snapshot during the write. */
+  /**
+   * Writes a snapshot if one is due, and then compacts the log. The promise resolves with undefined if the store
+   * received a newer snapshot during the write.
+   */
   writeWhenDue(): Promise<CompactedEvent | undefined> | undefined {
     if (this.#isWriting || !this.#policy.isDue(this.#appliedIndex)) return undefined;
     this.#isWriting = true;

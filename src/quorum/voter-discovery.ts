@@ -14,8 +14,8 @@ import { controlMethods } from './control-service.ts';
 
 /**
  * Maximum number of endpoints that a node learns from the voters, in addition to the configured endpoints. The limit is
- * low because the node tries one endpoint after the other. If many attempts fail, the session of a broker could time
- * out.
+ * low because the node tries one endpoint after the other. With many dead endpoints, a broker's session could time out
+ * before the broker reaches a voter.
  */
 const learnedMax = 16;
 
@@ -107,8 +107,8 @@ const reportAfterMs = 3000;
 
 /**
  * Regularly requests a description of the quorum from a voter. The description contains the endpoints of all voters, so
- * the configuration needs only one correct endpoint. If no voter has answered recently, the monitor removes the leader
- * from its last description, because the leader may have changed.
+ * the configuration needs only one correct endpoint. If no voter has answered recently, the monitor reports the leader
+ * as unknown, because the leader may have changed.
  */
 export class QuorumMonitor {
   readonly #options: QuorumMonitorOptions;

@@ -43,8 +43,8 @@ export class VoterStore {
   }
 
   /**
-   * Returns the state with which the Raft core starts. The caller must call this method exactly once. `founders` is the
-   * first voter set of the cluster. It is used if the store has no snapshot.
+   * Returns the state with which the Raft core starts. The caller must call this method exactly once. If the store has
+   * no snapshot, the state uses `founders`, the first voter set of the cluster.
    */
   takeInitialState(founders: readonly Voter[]): RaftInitialState {
     const { hardState, logStart, logLast, termRuns, recentEntries } = this.#store.takeContent();
@@ -134,7 +134,7 @@ export class VoterStore {
     return Buffer.concat(parts);
   }
 
-  /** Returns undefined if the store received a newer snapshot during the write. */
+  /** Writes a snapshot. Returns undefined if the store received a newer one from the leader during the write. */
   async writeSnapshot(state: {
     index: LogIndex;
     voters: readonly Voter[];

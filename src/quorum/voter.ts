@@ -44,7 +44,7 @@ export interface VoterAddress {
 
 export interface VoterConfig {
   readonly voterId: VoterId;
-  /** Data folder, relative to the root of the disk and the stores. */
+  /** Data folder, relative to the root folder that `disk` and `stores` share. */
   readonly folder: string;
   readonly peerListen: string;
   /**

@@ -1,24 +1,24 @@
 /**
- * Creation of a cluster: the listed voters agree on the first voter set of the cluster. A voter is listed if the
- * configuration of the nodes names it.
+ * Creation of a cluster: the listed voters agree on the first voter set of the cluster. The listed voters are the
+ * voters in the node configuration.
  *
- * The listed voter with the lowest id is the founder. It remains the founder if its directory is wiped, but gets a new
- * directory id. The founder requests the directory ids of all other voters, in two rounds. A voter replies `fresh` if
- * it belongs to no cluster. If all voters reply `fresh` with the same directory ids in both rounds, the founder stores
- * the first voter set. The other voters adopt the first voter set from any voter that has it. Such a voter sends the
- * set in every reply.
+ * The listed voter with the lowest id is the founder. If its directory is wiped, this voter gets a new directory id but
+ * remains the founder. The founder requests the directory ids of all other voters, in two rounds. A voter replies
+ * `fresh` if it belongs to no cluster. If all voters reply `fresh` with the same directory ids in both rounds, the
+ * founder stores the first voter set. The other voters adopt the first voter set from any voter that has it, because
+ * such a voter sends the set in every reply.
  *
  * Invariants: (B1) A directory has at most one first voter set in its lifetime. (B2) When a first voter set is created,
  * none of its directories belongs to another first voter set. None of these directories adopts another set later.
  * Therefore, two clusters with different first voter sets can never both have a majority. (B3) A directory that is not
  * in the first voter set becomes a voter only after AddVoter has added it.
  *
- * Reason for the second round: assume that the founder created a first voter set, and that its directory was wiped
- * later. In the first round, voter B can reply `fresh` to the new founder, restart, and then adopt the old set from
- * voter C. If the directory of C is wiped before C replies to the new founder, C also replies `fresh`. With only one
- * round, the founder would now create a second cluster. The second round starts after all listed voters have replied.
- * From that moment, no voter can adopt a set from a wiped directory. In the second round, B therefore replies with the
- * old set, and the new founder adopts this set.
+ * Reason for the second round: assume that the founder created a first voter set, and that the founder's directory was
+ * wiped later. The founder then starts again as a new founder. In the first round, voter B can reply `fresh` to the new
+ * founder, restart, and then adopt the old set from voter C. If the directory of C is wiped before C replies to the new
+ * founder, C also replies `fresh`. With only one round, the founder would now create a second cluster. The second round
+ * starts after all listed voters have replied. From that moment, no voter can adopt a set from a wiped directory. In
+ * the second round, B therefore replies with the old set, and the new founder adopts this set.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { clusterId, type ClusterId, type DirectoryId, type VoterId } from '../base/ids.ts';
@@ -70,7 +70,10 @@ const offsetBasis = 0x6c62272e07bb014262b821756295c58dn;
 const prime = 0x0000000001000000000000000000013bn;
 const mask = (1n << 128n) - 1n;
 
-/** The hash detects a damaged voter set, but is not cryptographic, so it does not protect against a malicious voter. */
+/**
+ * The cluster id is a hash of the voter set. The hash detects a damaged set. It is not cryptographic, so it does not
+ * protect against a malicious voter.
+ */
 function clusterIdOf(voters: readonly Voter[]): ClusterId {
   const text = voters
     .map((voter) => [voter.voterId, voter.directoryId, voter.peerEndpoint, voter.apiEndpoint].join(' '))
@@ -89,7 +92,7 @@ export interface ListedVoter {
   readonly peerEndpoint: string;
 }
 
-/** Requests the directory id and the cluster of a voter. */
+/** Asks a voter for its directory id, or for the cluster that it already belongs to. */
 export interface IntroduceRequest {
   readonly voterId: VoterId;
   readonly directoryId: DirectoryId;
@@ -99,8 +102,8 @@ export interface IntroduceRequest {
 
 export type IntroduceReply =
   /**
-   * This reply is a promise: the voter will reject any first voter set that contains an earlier directory id of the
-   * founder.
+   * The voter belongs to no cluster yet. It promises to reject any first voter set that lists the founder with an
+   * earlier directory id.
    */
   | { readonly type: 'fresh'; readonly directoryId: DirectoryId; readonly apiEndpoint: string }
   /** The voter already belongs to a cluster. `founding` is the first voter set of this cluster. */

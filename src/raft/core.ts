@@ -218,9 +218,9 @@ export class RaftCore {
   }
 
   /**
-   * A voter may start an election even if an uncommitted entry removes it from the voter set. If no other voter has
-   * this entry, the removed voter has the longest log. It may be the only voter that can win the election (Raft thesis,
-   * section 4.2.2).
+   * True if this voter may start an election. It may do so even if an uncommitted entry removes it from the voter set.
+   * If no other voter has this entry, the removed voter has the longest log. It may be the only voter that can win the
+   * election (Raft thesis, section 4.2.2).
    */
   get mayCampaign(): boolean {
     const { voterId, directoryId } = this;
@@ -245,10 +245,10 @@ export class RaftCore {
   }
 
   /**
-   * The election timeout starts when the next heartbeat is due. So a pause of the leader causes an election only if the
-   * pause is longer than the minimum election timeout. A sole voter starts its first election immediately, but waits
-   * for the timeout before every further election. Without this delay, the voter could start the next term before its
-   * vote in the current term is durable.
+   * Returns the time at which the election timeout expires. The timeout starts when the next heartbeat is due. So a
+   * pause of the leader causes an election only if the pause is longer than the minimum election timeout. A sole voter
+   * starts its first election immediately, but waits for the timeout before every further election. Without this delay,
+   * the voter could start the next term before its vote in the current term is durable.
    */
   candidacyDeadlineMs(): number {
     const { heartbeatMs, electionTimeoutMsMin, electionTimeoutMsMax } = this.limits;

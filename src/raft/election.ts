@@ -129,8 +129,8 @@ function endLeadership(core: RaftCore, role: LeaderRole, isNewTerm: boolean): vo
 
 /**
  * Returns true if this voter is the leader or has recently heard from one. In both cases, it rejects vote and pre-vote
- * requests (Raft thesis, sections 4.2.3 and 9.6). Some voters get no heartbeats, because they were removed or the
- * leader cannot reach them. Without this rule, such a voter could cause one election after another.
+ * requests (Raft thesis, sections 4.2.3 and 9.6). Without this rule, a voter that gets no heartbeats could cause one
+ * election after another. Examples are a removed voter and a voter that the leader cannot reach.
  */
 export function hasLeader(core: RaftCore): boolean {
   const { role, limits } = core;

@@ -29,7 +29,7 @@ export interface Entry {
   readonly payload: EntryPayload;
 }
 
-/** The term and the vote are stored in one durable write before any message contains them. */
+/** A voter stores its term and its vote in one durable write before it sends them in a message. */
 export interface HardState {
   readonly term: Term;
   readonly votedFor: VoterId | undefined;
@@ -68,8 +68,8 @@ export interface VoterSet {
 }
 
 /**
- * Maximum encoded size of an entry without its payload. `voterBytes` is the maximum encoded size of one voter in a
- * voter set.
+ * `entryOverheadBytes` is the maximum encoded size of an entry without its payload. `voterBytes` is the maximum encoded
+ * size of one voter in a voter set.
  */
 const entryOverheadBytes = 32;
 const voterBytes = 160;

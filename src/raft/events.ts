@@ -91,8 +91,8 @@ export type RaftEvent =
   /** `chunk` is undefined if the store no longer has the requested snapshot. */
   | { readonly type: 'snapshot-chunk-loaded'; readonly to: VoterId; readonly chunk: SnapshotChunk | undefined }
   /**
-   * The store has written a chunk of a snapshot. If the checksum of the complete snapshot is wrong, the store reports 0
-   * bytes and sets `isLast` to false. This restarts the transfer (R14).
+   * The store has written a chunk of a snapshot. If the checksum of the complete snapshot is wrong, the store sets
+   * `nextOffset` to 0 and `isLast` to false. This restarts the transfer (R14).
    */
   | {
       readonly type: 'snapshot-chunk-stored';
@@ -178,8 +178,8 @@ export type RaftEffect =
       readonly bytesMax: number;
     }
   /**
-   * A vote has `toDirectory`, and must reach only that directory. After a disk was replaced, two processes can have the
-   * same voter id, and one of them must not count a vote for the other.
+   * A vote reply sets `toDirectory`, and must reach only the candidate with that directory id. After a disk was
+   * replaced, two processes can have the same voter id, and neither may count a vote that was granted to the other.
    */
   | {
       readonly type: 'send';
@@ -205,7 +205,7 @@ export type RaftEffect =
       readonly term: Term;
     }
   | { readonly type: 'proposal-refused'; readonly proposalId: ProposalId; readonly problem: ProposalProblem }
-  /** The next leader may commit the entry or overwrite it. */
+  /** This voter lost the leadership. The next leader may commit the proposal's entry or overwrite it. */
   | { readonly type: 'proposal-outcome-unknown'; readonly proposalId: ProposalId }
   | { readonly type: 'read-ready'; readonly readId: ReadId; readonly index: LogIndex }
   | { readonly type: 'read-refused'; readonly readId: ReadId; readonly problem: ReadProblem }

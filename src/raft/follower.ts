@@ -14,7 +14,7 @@ import type { AppendRequest, SnapshotChunkRequest } from './messages.ts';
 import type { FollowerRole } from './roles.ts';
 
 /**
- * The core calls this function for each message from the leader. If this voter is a candidate in the same term, it
+ * Records a message from the leader and resets the election timeout. If this voter is a candidate in the same term, it
  * becomes a follower.
  */
 export function followLeader(core: RaftCore, from: VoterId, round: number): FollowerRole {

@@ -48,7 +48,7 @@ class VoterInvariants {
    * tick.
    */
   readonly #lastContactMs = new Map<DirectoryId, number>();
-  /** Time of the last message from the current leader to a follower. */
+  /** Time at which this voter, as a follower, last heard from the current leader. */
   #leaderContactMs = Number.NEGATIVE_INFINITY;
 
   constructor(view: RaftView) {

@@ -1,7 +1,7 @@
 /**
  * Requests that only the Raft leader can answer. A leader request has one of three outcomes: done, refused without an
- * effect, or unknown. After an unknown outcome, the sender may repeat a command, because the controller executes each
- * request id once.
+ * effect, or unknown. After an unknown outcome, the sender may repeat a command, because the controller executes only
+ * one request per request id.
  */
 import type { ClusterId, VoterId } from '../base/ids.ts';
 import type { LogIndex } from '../base/positions.ts';
@@ -33,9 +33,9 @@ export type LeaderRefusal =
 
 export type LeaderReply =
   /**
-   * `index` is the index of the log entry that the request created. For a read, it is the commit index. For a
+   * `index` is the index of the log entry that the request created. For a read, `index` is the commit index. For a
    * leadership transfer, it is 0. `followsUnknownOutcome` is true if the request was sent several times, and the
-   * outcome of one attempt is unknown. A voter never sends this field to another node.
+   * outcome of one attempt is unknown. A voter never sends this flag to another node.
    */
   | {
       readonly type: 'done';

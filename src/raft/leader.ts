@@ -127,7 +127,9 @@ function advanceCommit(core: RaftCore, role: LeaderRole): void {
   core.commitTo(candidate);
 }
 
-/** Returns true if a majority of the voters has replied within the maximum election timeout. */
+/**
+ * Returns true if a majority of the voters has replied within one heartbeat interval plus the maximum election timeout.
+ */
 function hasMajorityContact(core: RaftCore, role: LeaderRole): boolean {
   const { heartbeatMs, electionTimeoutMsMax } = core.limits;
   const idleMsMax = heartbeatMs + electionTimeoutMsMax;

@@ -18,7 +18,8 @@ import type { RaftInitialState } from './options.ts';
  */
 export class TermHistory {
   /**
-   * The rows are in ascending order of both index and term. The first row is for the entry before the first log entry.
+   * The rows are in ascending order of both index and term. The first row holds the term of the entry just before the
+   * log start.
    */
   #starts: TermStart[];
 

@@ -21,8 +21,8 @@ import type { AppendRequest, RaftMessage, SnapshotChunkRequest } from './message
 const termMax = 2 ** 52;
 
 /**
- * Returns undefined if the message is valid, or if its term is lower than the current term. The core does not use the
- * contents of a message from an earlier term.
+ * Returns the reason why a message is invalid, or undefined. A message from an earlier term counts as valid, because
+ * the core does not use its contents.
  */
 export function findMessageProblem(core: RaftCore, from: VoterId, message: RaftMessage): MessageProblem | undefined {
   const { term } = message;

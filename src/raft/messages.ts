@@ -161,7 +161,7 @@ export interface FollowRequest {
 }
 
 export type FollowReply =
-  /** The voter sends this message regularly while it knows a leader but has no new entries. */
+  /** The voter sends this message regularly while it knows a leader but has no new entries for the observer. */
   | { readonly type: 'alive' }
   | { readonly type: 'entries'; readonly entries: readonly Entry[] }
   | { readonly type: 'snapshot-piece'; readonly piece: Uint8Array; readonly isLast: boolean };

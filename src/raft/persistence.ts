@@ -14,7 +14,7 @@ interface WriteInFlight {
   readonly snapshot: SnapshotMetadata | undefined;
   readonly bytes: number;
   /**
-   * The last entry of this write. If the log removes entries during the write, `end` moves back to the last remaining
+   * The last entry of this write. If the log is truncated during the write, `end` moves back to the last remaining
    * entry.
    */
   end: LogPosition;

@@ -124,8 +124,9 @@ function onMessage(core: RaftCore, event: ReceivedMessage): void {
     onPreVoteRequest(core, from, message);
     return;
   }
-  // A candidate can get a pre-vote from a voter with a lower term. The reply contains that lower term, but still
-  // counts. If such a pre-vote did not count, a voter with the longest log and the highest term could never win (RL4).
+  // A candidate can get a pre-vote from a voter with a lower term. The reply contains that lower term, but the pre-vote
+  // still counts. If such a pre-vote did not count, a voter with the longest log and the highest term could never win
+  // (RL4).
   if (message.term < core.term && message.type !== 'pre-vote-reply') {
     answerOldTerm(core, from, message);
     return;

@@ -4,7 +4,7 @@
  * The leader sends entries before they are durable on its own disk. `ProgressMode` describes the modes of replication.
  * In replicate mode, each heartbeat contains the position of the last sent entry (`previous`). The peer rejects the
  * heartbeat if it does not have this entry, so the leader can detect a lost append. In snapshot mode, `previous` has
- * index 0 and term 0, so the peer never rejects the heartbeat.
+ * index 0 and term 0. Every log matches this position, so the peer never rejects the heartbeat.
  */
 import { assert } from '../base/assert.ts';
 import type { VoterId } from '../base/ids.ts';

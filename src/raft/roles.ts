@@ -41,8 +41,8 @@ export interface SnapshotTransfer {
  */
 export type ProgressMode =
   /**
-   * `sent` describes the entries that the leader has sent in this mode. The peer may answer before these entries are
-   * durable on its disk. So the entries still count as unacknowledged when `replicate` mode begins.
+   * `sent` describes the entries that the leader has sent in probe mode. The peer may reply before it has stored them
+   * durably. In that case, they still count as in flight when `replicate` mode begins.
    */
   | { readonly name: 'probe'; isWaiting: boolean; sent: AppendInFlight | undefined }
   | { readonly name: 'replicate' }
@@ -182,7 +182,7 @@ export interface FollowerRole {
   leader: VoterId | undefined;
   leaderContactMs: number;
   electionDeadlineMs: number;
-  /** The log matches the leader's log up to this index. The verified index never decreases within a term. */
+  /** The follower's log matches the leader's log up to this index. The verified index never decreases within a term. */
   verifiedIndex: LogIndex;
   round: number;
   /** True if the follower must send a reply in this step, even if no new entries have become durable. */

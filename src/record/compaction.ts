@@ -65,7 +65,7 @@ export function placeholderBatch({
 
 /**
  * Returns true if the batch only covers the offsets of removed batches. An empty batch with a producer id is not a
- * placeholder. Compaction keeps such a batch to preserve the last sequence number of the producer.
+ * placeholder. Compaction keeps such an empty batch to preserve the last sequence number of the producer.
  */
 export function isPlaceholder({ recordCount, producerId, isControl }: BatchHeader): boolean {
   return recordCount === 0 && producerId === noProducer && !isControl;

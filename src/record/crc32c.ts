@@ -58,13 +58,13 @@ function makeTables(): Int32Array {
   return made;
 }
 
-// A different version of the native module can be much slower. On x64, the checksum of 1 MiB takes 50 us with version
-// 1.10.7, and 220 us with version 1.10.8. Run `make bench-parts ONLY=records` before you change the version of the
-// native module.
+// The speed of the native module `@node-rs/crc32` depends on its version. On x64, the checksum of 1 MiB takes 50 us
+// with version 1.10.7, and 220 us with version 1.10.8. Run `make bench-parts ONLY=records` before you change the
+// version of the native module.
 
 /**
- * For data in several parts, pass the checksum of the previous parts: `crc32c(b, crc32c(a))` is the checksum of the
- * bytes a followed by the bytes b.
+ * Calculates a checksum. For data in several parts, pass the checksum of the previous parts: `crc32c(b, crc32c(a))` is
+ * the checksum of the bytes a followed by the bytes b.
  */
 export type Crc32c = (bytes: Uint8Array, before?: number) => number;
 

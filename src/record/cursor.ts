@@ -119,7 +119,7 @@ export class RecordCursor {
     return this.#bytes;
   }
 
-  /** `startAt` is the position at which the record begins. */
+  /** Returns the timestamp of the record that begins at `startAt`. */
   timestampMsAt(startAt: number): number {
     if (this.#appendTimeMs !== undefined) return this.#appendTimeMs;
     const reader = new VarintReader(this.#bytes, startAt);
@@ -128,7 +128,7 @@ export class RecordCursor {
     return this.#baseTimestampMs + reader.readLarge();
   }
 
-  /** `startAt` is the position at which the record begins. */
+  /** Returns the position and length of the key in the record that begins at `startAt`. */
   keyAt(startAt: number): { readonly start: number; readonly bytes: number } {
     const reader = new VarintReader(this.#bytes, startAt);
     reader.read();
@@ -205,8 +205,8 @@ export class RecordCursor {
 }
 
 /**
- * Returns a key, name or value as a view into `borrowedBytes`. The view has the same type as `borrowedBytes`: Buffer or
- * Uint8Array.
+ * Returns a key, header name or value as a view into `borrowedBytes`. The view has the same type as `borrowedBytes`:
+ * Buffer or Uint8Array.
  */
 export function fieldAt<Bytes extends Uint8Array>(borrowedBytes: Bytes, start: number, length: number): Bytes | null {
   return length === nullLength ? null : (borrowedBytes.subarray(start, start + length) as Bytes);

@@ -9,8 +9,8 @@ import { recordBytesMin, RecordCursor, type UnreadableRecords } from './cursor.t
 import { BatchHeader } from './header.ts';
 
 /**
- * Limits for the decompressed size of a batch. The size must not exceed `bytesMax`. Above `freeBytes`, a second limit
- * applies: `ratioMax` times the compressed size. Only malicious batches exceed this ratio.
+ * Limits for the decompressed size of a batch. The size must not exceed `bytesMax`. A size above `freeBytes` must also
+ * not exceed `ratioMax` times the compressed size. Only malicious batches exceed this ratio.
  */
 export interface DecompressionLimits {
   readonly freeBytes: number;

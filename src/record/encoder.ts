@@ -45,8 +45,8 @@ export function writeAsciiOrUtf8(buffer: Buffer, at: number, text: string): numb
 }
 
 // A call of `Buffer.write` for each small record would be slow. `TextRun` therefore collects several records, and
-// writes their texts in one call. If a text is not pure ASCII, `write` returns false, and the encoder writes the
-// records one by one.
+// writes their keys and values (the texts) in one call. If a text is not pure ASCII, `write` returns false, and the
+// encoder writes the records one by one.
 
 /**
  * Maximum number of records that are written with one call of `Buffer.write`. A higher number would hardly be faster,
@@ -55,12 +55,15 @@ export function writeAsciiOrUtf8(buffer: Buffer, at: number, text: string): numb
 const recordsMax = 16;
 /** The encoder writes a record separately if its key and value together have more than this number of characters. */
 export const runTextLengthMax = 512;
-/** Each record has five numbers: timestamp delta, offset delta, key length, value length and record length. */
+/**
+ * `TextRun` stores five numbers per record: timestamp delta, offset delta, key length, value length and record length.
+ */
 const numbersPerRecord = 5;
 const noHeadersBytes = 1;
 /**
  * Maximum number of bytes between the texts of two records. These bytes contain the header count of the first record.
- * They also contain the record length, the attributes, two deltas and two lengths of the second record.
+ * They also contain the record length, the attributes, the two deltas, the key length and the value length of the
+ * second record.
  */
 export const gapBytesMax = noHeadersBytes + 5 + 1 + 5 + 5 + 5 + 5;
 const gaps = Array.from({ length: gapBytesMax + 1 }, (_, bytes) => '\0'.repeat(bytes));
@@ -174,8 +177,8 @@ const loopBytesMax = 8;
 /** A character of a JavaScript string takes at most three bytes in UTF-8. */
 const bytesPerLetterMax = 3;
 /**
- * The buffer grows by this factor when it is too small. The factor is high: if a batch does not fit into its buffer,
- * the batch usually grows to the maximum batch size.
+ * The buffer grows by this factor when it is too small. The factor is high, because a batch that exceeds its buffer
+ * usually reaches the maximum batch size.
  */
 const growthFactor = 8;
 /**
@@ -215,8 +218,8 @@ export class RecordWriter {
   }
 
   /**
-   * Position after the last record, assuming that the collected records contain only ASCII. The exact position (`end`)
-   * can be higher. Reading this property is fast, because it does not write the collected records.
+   * Position after the last record, assuming that the records in `#run` contain only ASCII. The exact position (`end`)
+   * can be higher. Reading this property is fast, because it does not write those records to the buffer.
    */
   get endAtLeast(): number {
     return this.#end + this.#run.sizeBytes;
@@ -227,7 +230,7 @@ export class RecordWriter {
     this.#end = this.#startAt;
   }
 
-  /** Returns false and writes nothing if the record would end after `endMax`. */
+  /** Writes a record. Returns false and writes nothing if the record would end after `endMax`. */
   write(record: NewRecord, timestampDelta: number, offsetDelta: number, endMax: number): boolean {
     const { key, value, headers } = record;
     if (
@@ -242,8 +245,8 @@ export class RecordWriter {
   }
 
   /**
-   * Adds the record to the collected records. Returns false if the record is large or the buffer may be too small. In
-   * that case, the encoder must write the record separately.
+   * Adds the record to `#run`, whose records are later written together. Returns false if the record is large or the
+   * buffer may be too small. In that case, the encoder must write the record separately.
    */
   #gather(key: string | null, value: string, timestampDelta: number, offsetDelta: number, endMax: number): boolean {
     if (this.#singlyLeft > 0) {
@@ -453,7 +456,7 @@ export class BatchEncoder {
     return 'appended';
   }
 
-  /** Returns the batch in a borrowed buffer. The next `append` overwrites this buffer. */
+  /** Finishes the batch and returns it without copying. The next `append` overwrites the returned bytes. */
   finishBorrowed(identity: BatchIdentity = {}): Uint8Array {
     assert(this.#recordCount > 0, 'a batch must have at least one record');
     const compressed = this.#compressed();

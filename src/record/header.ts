@@ -84,8 +84,8 @@ export const noProducer = -1;
 const twoTo32 = 2 ** 32;
 
 /**
- * A JavaScript number cannot represent every integer above 2^53-1 exactly. The function therefore returns NaN for
- * values in that range, and the range checks of the callers reject NaN.
+ * Reads an eight-byte integer. Returns NaN for values above 2^53-1, because a JavaScript number may not represent them
+ * exactly. The range checks of the callers reject NaN.
  */
 export function readInt64(fields: DataView, at: number): number {
   const value = fields.getInt32(at) * twoTo32 + fields.getUint32(at + 4);
@@ -222,8 +222,8 @@ export class BatchHeader {
   }
 
   /**
-   * The method calculates a new checksum for the batch. The caller must first verify the old checksum. Otherwise, the
-   * new checksum could hide damaged bytes.
+   * Sets the batch's LogAppendTime and calculates a new checksum. The caller must first verify the old checksum.
+   * Otherwise, the new checksum could hide damaged bytes.
    */
   setAppendTime(appendTimeMs: number): void {
     assert(
@@ -235,7 +235,10 @@ export class BatchHeader {
     this.#fields.setUint32(position.checksum, this.#computeChecksum());
   }
 
-  /** The batch must be complete. If it comes from a client, the caller must have verified the old checksum. */
+  /**
+   * Sets the producer fields and calculates a new checksum. The batch must be complete. If the batch comes from a
+   * client, the caller must have verified the old checksum.
+   */
   setProducer({ id, epoch, baseSequence }: { id: number; epoch: number; baseSequence: number }): void {
     writeInt64(this.#fields, position.producerId, id);
     this.#fields.setInt16(position.producerEpoch, epoch);
@@ -244,8 +247,8 @@ export class BatchHeader {
   }
 
   /**
-   * The checksum of the batch is wrong after this call. The caller must then call `setProducer` to calculate the new
-   * checksum.
+   * Marks the batch as transactional, which makes its checksum wrong. The caller must then call `setProducer` to
+   * calculate the new checksum.
    */
   setTransactional(): void {
     this.#fields.setUint16(position.attributes, this.attributes | attribute.transactional);

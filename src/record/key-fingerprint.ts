@@ -31,7 +31,10 @@ export class KeyFingerprint {
     this.#high = high;
   }
 
-  /** Calculates the fingerprint of a key in place, because creating a view for each record would be slow. */
+  /**
+   * Calculates the fingerprint of a key. The method takes a position and a length, because creating a subarray for each
+   * key would be slow.
+   */
   take(borrowedBytes: Uint8Array, start: number, length: number): void {
     const end = start + length;
     this.#v0 = this.#low;

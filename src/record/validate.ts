@@ -16,8 +16,7 @@ export type KeyProblem =
       /** Offset of the first record without a key. */
       readonly offset: Offset;
       /**
-       * For each record without a key, its position in the batch. The list contains at most `invalidRecordsMax`
-       * positions.
+       * For each record without a key, its index in the batch. The list contains at most `invalidRecordsMax` indexes.
        */
       readonly invalidRecords: readonly number[];
     };
@@ -49,7 +48,7 @@ export interface ProduceRules {
   readonly mayBeTransactional: boolean;
   readonly mayBeControl: boolean;
   /**
-   * Rules for the timestamps of the producer. A timestamp can be at most `aheadMsMax` in the future and at most
+   * Limits for the timestamps that a producer sets. A timestamp can be at most `aheadMsMax` in the future and at most
    * `behindMsMax` in the past, measured from the broker's time (`nowMs`). `producerTimes` is undefined if the broker
    * writes the timestamps.
    */

@@ -39,7 +39,7 @@ export function writeVarint(bytes: Uint8Array, start: number, value: number): nu
   return writeSmallVarint(bytes, start, value | 0);
 }
 
-/** Small varints have a separate function, because JavaScript calculates faster with 32-bit integers. */
+/** Writes a small varint. This function exists because JavaScript calculates faster with 32-bit integers. */
 export function writeSmallVarint(bytes: Uint8Array, start: number, value: number): number {
   let rest = ((value << 1) ^ (value >> 31)) >>> 0;
   let at = start;
@@ -106,7 +106,7 @@ export class VarintReader {
     return (zigzag >>> 1) ^ -(zigzag & 1);
   }
 
-  /** Returns NaN if the varint is invalid or above 2^53-1. */
+  /** Reads a varint that may exceed 32 bits. Returns NaN if the varint is invalid or above 2^53-1. */
   readLarge(): number {
     const start = this.#at;
     const small = this.read();

@@ -67,7 +67,8 @@ export class SimulatedClock implements Clock {
     assert(delayMs >= 0 && delayMs < Infinity, 'a timer must have a finite delay', () => ({ delayMs }));
     const incarnation = this.#incarnation;
     if (!incarnation.mayAct('set a timer')) return noTimer;
-    // The process can cancel the timer before this action runs. In that case, the action must not run.
+    // A paused process queues the callback of an expired timer. If the process then cancels the timer, the callback
+    // must not run.
     let isCancelled = false;
     const scheduled = incarnation.world.scheduler.after(delayMs, () =>
       incarnation.enter(() => {

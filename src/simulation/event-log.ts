@@ -1,6 +1,6 @@
 /**
- * The event log of a simulated process. Each event adds a line to the trace and increases the coverage counter of its
- * message.
+ * The event log of a simulated process. Each event adds a line to the trace and increments the coverage counter for
+ * that log message.
  */
 import type { Facts } from '../base/assert.ts';
 import type { EventLevel, EventLog } from '../ports/event-log.ts';

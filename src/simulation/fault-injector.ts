@@ -213,8 +213,8 @@ export interface FaultInjectorOptions {
 }
 
 /**
- * Half of the crashes happen in the middle of a turn, after a random number of operations. This number is between 1 and
- * this limit.
+ * Maximum number of operations before a delayed crash. Half of the crashes are delayed by a random number of
+ * operations, so they can happen in the middle of a turn.
  */
 const operationsUntilCrashMax = 30;
 const coreDownMs = 20;
@@ -244,7 +244,7 @@ export class FaultInjector {
   }
 
   /**
-   * Machines that must not be part of the core, because their durable data is damaged or because the run omits them.
+   * Machines that have damaged durable data or that the run omits. They must not be in the `core` of `freezeExcept`.
    */
   get damaged(): ReadonlySet<string> {
     return new Set([...this.#storage.damaged, ...this.#cuts.machines]);

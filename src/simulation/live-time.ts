@@ -9,7 +9,8 @@ import type { SimulationProblem, SimulatedWorld } from './world.ts';
 import { runTurns } from './turn-loop.ts';
 
 /**
- * If an action is late by more than this time, the thread was blocked. The blocked time does not count as virtual time.
+ * If an action is late by more than this time, the simulation assumes that the thread was blocked. The blocked time
+ * does not count as virtual time.
  */
 const behindMsMax = 20;
 

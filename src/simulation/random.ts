@@ -1,8 +1,8 @@
 /**
- * Random numbers from a seed. The numbers of `fork(label)` depend only on the seed and the labels. Forks therefore do
- * not affect each other: if the network draws an additional random number, the disk faults stay the same. The code uses
- * only +, *, / and integer operations, because functions such as `Math.log` can differ between machines and versions of
- * V8.
+ * Random numbers from a seed. `fork(label)` creates a generator that depends only on the seed, its label and the labels
+ * of its parents. Forks therefore do not affect each other: if the network draws an additional random number, the disk
+ * faults stay the same. The code uses only +, *, / and integer operations, because functions such as `Math.log` can
+ * differ between machines and versions of V8.
  */
 import { assert } from '../base/assert.ts';
 import type { Random } from '../ports/random.ts';
@@ -51,7 +51,8 @@ export class SimulatedRandom implements Random {
     );
     const wide = bound > twoTo32;
     const range = wide ? 2 ** 53 : twoTo32;
-    // The loop discards numbers from `fairBelow` on. Otherwise, small results would be more likely than large results.
+    // The loop discards numbers that are `fairBelow` or higher. Otherwise, small results would be more likely than
+    // large results.
     const fairBelow = range - (range % bound);
     for (;;) {
       const drawn = wide ? (this.word() % 2 ** 21) * twoTo32 + this.word() : this.word();
@@ -121,8 +122,8 @@ export class SimulatedRandom implements Random {
 }
 
 /**
- * In the linear approximation, the mean of -log2(x) is 1.5 for a uniform random number x. With an exact logarithm, the
- * mean would be 1.4427.
+ * Scales the result of `exponential` to the requested mean. For a uniform random x, the linear approximation of
+ * -log2(x) has the mean 1.5 (exact logarithm: 1.4427).
  */
 const exponentialMeanCorrection = 1 / 1.5;
 

@@ -57,7 +57,7 @@ export async function runSeed(
   try {
     await runPhases(simulation, scenario, { cuts, progress });
   } catch (fault) {
-    // An error of the scenario or of the simulator also fails the seed.
+    // The seed also fails if the scenario or the simulator throws an error.
     world.fail({ what: 'the simulator must not throw errors', facts: { thrown: String(fault) }, cause: fault });
   }
   return {
@@ -122,7 +122,7 @@ async function runPhases(
     });
 }
 
-/** Returns a function that performs the checks of the scenario. Its result is true if a check has failed. */
+/** Creates a function that performs the checks of the scenario. That function returns true if a check has failed. */
 function checker(simulation: Simulation, run: ScenarioRun, turnsBetween: number): () => boolean {
   const { world } = simulation;
   let turns = 0;

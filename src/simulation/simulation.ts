@@ -53,10 +53,7 @@ export class Simulation {
     return process;
   }
 
-  /**
-   * Runs the simulation until it reaches one of the limits. If the caller calls this method again, the simulation
-   * continues.
-   */
+  /** Runs the simulation until it reaches one of the limits. Another call continues the same simulation. */
   async run({ untilMs, until }: RunLimits): Promise<RunEnd> {
     assert(!this.#isRunning, 'a simulation must not start while it is already running');
     this.#isRunning = true;

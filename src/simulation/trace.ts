@@ -17,7 +17,7 @@ export class CoverageCounters {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + times);
   }
 
-  /** Counts the value of a random choice for the report of a test campaign, and returns the value. */
+  /** Counts how often a random choice had this value, for the report of a test campaign. Returns the value. */
   drawn<Value extends string | number | boolean>(what: string, value: Value): Value {
     this.count(`${drawnPrefix}${what}: ${value}`);
     return value;

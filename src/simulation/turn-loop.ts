@@ -19,9 +19,9 @@ export function catchRejections(onRejection: (reason: unknown) => void): () => v
 }
 
 // Runs the turns of the simulation. All promise callbacks of a turn run before the next turn. Node.js runs all pending
-// promise callbacks between two `setImmediate` callbacks, so each turn runs in a separate callback. The code schedules
-// many of these callbacks together (a batch). Node.js handles no real events within a batch, so the turns run much
-// faster. The last callback of a batch only schedules the next batch.
+// promise callbacks between two `setImmediate` callbacks, so each turn gets its own `setImmediate`. The code schedules
+// many turns together (a batch). Node.js handles no real events within a batch, so the turns run much faster. The last
+// callback of a batch only schedules the next batch.
 
 /** Node.js handles real events only between two batches. That happens about once per millisecond. */
 const turnsPerBatch = 256;

@@ -60,7 +60,7 @@ async function writePartial(disk: Disk, path: string, ownedBytes: Uint8Array): P
   }
 }
 
-/** Makes the name of a folder durable, which requires a sync of all its parent folders. */
+/** Syncs all parent folders of `folder`, so that its directory entry is durable. */
 export async function syncParents(disk: Disk, folder: string): Promise<void> {
   const names = folder.split('/');
   await Promise.all(names.map((_, depth) => disk.syncFolder(names.slice(0, depth).join('/'))));

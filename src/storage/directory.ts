@@ -65,7 +65,7 @@ export function describeDirectoryProblem(folder: string, problem: DirectoryProbl
   }
 }
 
-// The file `meta`, which identifies the owner of a storage directory. The file `meta` contains readable text:
+// The file `meta`, which identifies the owner of a storage directory. The file contains readable text:
 //
 //   odradek-directory 1
 //   node 2
@@ -163,8 +163,7 @@ export interface DirectoryOptions {
 
 const metaName = 'meta';
 /**
- * Files that an otherwise empty directory may contain. They come from an interrupted first start, or from the creation
- * of the file system.
+ * Files that an otherwise empty directory may contain. An interrupted first start or `mkfs` leaves these files behind.
  */
 const harmlessNames: readonly string[] = [metaName + partialEnding, 'lost+found'];
 
@@ -224,10 +223,10 @@ export class StorageDirectory {
   }
 
   /**
-   * Opens the folder of the partition logs. The folder contains a copy of `meta`, so the node can check whether the
-   * logs still belong to the directory id. If the folder is missing or empty, the directory gets a new id. If it kept
-   * the old id, a replica on this broker could become the leader with an empty log. If the old folder appears again,
-   * the directory gets its old id back. If it kept the new id, the broker would delete the logs in that folder.
+   * Opens the folder of the partition logs. The folder contains a copy of `meta`, so the node can check under which
+   * directory id the logs were written. If the folder is missing or empty, the directory gets a new id. With the old
+   * id, a replica on this broker could become the leader with an empty log. If the old folder appears again, the
+   * directory gets its old id back. With the new id, the broker would delete the logs in that folder.
    */
   async openLogFolder(name: string): Promise<'unchanged' | 'lost' | 'returned'> {
     const path = `${this.folder}/${name}`;

@@ -1,6 +1,6 @@
 /**
- * Requests to the transaction coordinator, its responses, and the events and effects of its core. Every request can be
- * repeated.
+ * Requests to the transaction coordinator, its responses, and the events and effects of its core. Every request is safe
+ * to retry.
  */
 import type { GroupId, ProducerId, TopicIdPartition } from '../base/ids.ts';
 import type { Offset } from '../base/positions.ts';
@@ -40,8 +40,8 @@ export interface InitProducer {
   readonly transactionalId: string;
   readonly timeoutMs: number;
   /**
-   * New producer id. It is undefined in the first request. A producer needs a new id if it is new or has used all
-   * epochs of its previous id. In that case, the coordinator rejects the first request with `needs-producer-id`.
+   * New producer id; undefined in the first attempt. A producer needs a new id if it is new or has used all epochs of
+   * its previous id. In that case, the coordinator rejects the first attempt with `needs-producer-id`.
    */
   readonly newProducerId: ProducerId | undefined;
   /**
@@ -77,8 +77,8 @@ export interface EndTransaction extends OfProducer {
   readonly outcome: TransactionOutcome;
   /**
    * If this field is defined, the producer gets a new epoch, so that a late request cannot join the next transaction
-   * (KIP-890). `newProducerId` is undefined in the first request. If the producer has used all epochs of its id, the
-   * coordinator rejects that request with `needs-producer-id`.
+   * (KIP-890). `newProducerId` is undefined in the first attempt. If the producer has used all epochs of its id, the
+   * coordinator rejects that attempt with `needs-producer-id`.
    */
   readonly renewal?: { readonly newProducerId: ProducerId | undefined };
 }
@@ -92,8 +92,8 @@ export interface CheckTransaction extends ProducerEpoch {
   readonly participant: TransactionParticipant;
   /**
    * First offset of the open transaction of this producer. A partition sends this offset only if the transaction has
-   * been open for a long time. For such a transaction, a group coordinator sends the offset 0. If an unclean election
-   * has lost the marker of the transaction, the coordinator writes the marker again (T9).
+   * been open for a long time. A group coordinator sends 0 in the same case. If an unclean election has lost the marker
+   * of the transaction, the coordinator writes the marker again (T9).
    */
   readonly openSince: Offset | undefined;
   /**
@@ -124,9 +124,9 @@ export type TransactionAnswer =
 export interface CheckedTransaction {
   readonly type: 'checked';
   /**
-   * `open` means that the participant belongs to the current transaction, and `none` means that it belongs to no
-   * transaction. `ending` means that the coordinator will write a marker. `fenced` means that the producer has a newer
-   * epoch. `unknown` means that the coordinator does not know the producer.
+   * `open` means that the participant belongs to the current transaction, and `none` means that the participant belongs
+   * to no transaction. `ending` means that the coordinator will write a marker. `fenced` means that the producer has a
+   * newer epoch. `unknown` means that the coordinator does not know the producer.
    */
   readonly state: 'open' | 'ending' | 'none' | 'fenced' | 'unknown';
   /** Id of the current transaction of the producer. */
@@ -153,7 +153,9 @@ export type TransactionRefusal =
 export type TransactionCallOutcome =
   | { readonly type: 'done'; readonly answer: TransactionAnswer }
   | { readonly type: 'refused'; readonly problem: TransactionRefusal }
-  /** The request had no effect, because the partition accepts no writes at the moment. */
+  /**
+   * The request had no effect, because the coordinator's partition of `__transactions` accepts no writes at the moment.
+   */
   | { readonly type: 'not-written' }
   | { readonly type: 'not-coordinator' }
   | { readonly type: 'outcome-unknown' };
@@ -175,8 +177,8 @@ export interface EndingTransaction {
   readonly transactionalId: string;
   readonly transaction: number;
   /**
-   * The partition in which the coordinator replaces a missing marker. The field is undefined when a transaction ends
-   * normally.
+   * The partition in which the coordinator writes a missing marker again. The field is undefined when a transaction
+   * ends normally.
    */
   readonly hangingIn?: TopicIdPartition | undefined;
 }
@@ -193,7 +195,7 @@ export interface SendOutcomeEffect extends EndingTransaction, ProducerEpoch {
   readonly outcome: TransactionOutcome;
   /**
    * First offset of the transaction that must end. This offset prevents the partition from ending another transaction
-   * of the producer (T4). The offset is defined only if the coordinator replaces a missing marker.
+   * of the producer (T4). The offset is defined only if the coordinator writes a missing marker again.
    */
   readonly openSince: Offset | undefined;
   readonly partitions: readonly TopicIdPartition[];

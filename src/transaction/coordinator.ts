@@ -4,7 +4,7 @@
  *
  * The coordinator decides each request immediately, based on a table that includes all earlier decisions. Before it
  * responds, the coordinator waits for a write that began after the decision (T7). If the log rejects a write, the
- * coordinator reverts the write together with all later decisions.
+ * coordinator reverts the decisions in that write and all later decisions.
  */
 import { assert, assertUnreachable } from '../base/assert.ts';
 import { topicIdPartitionText, type ProducerId, type TopicIdPartition } from '../base/ids.ts';
@@ -42,8 +42,8 @@ type Decided = Result<TransactionAnswer, TransactionRefusal>;
 
 export const transactionTickMs = 250;
 /**
- * A new coordinator waits this long before it aborts any transaction. The producer could not reach a coordinator during
- * the failover, and needs some time to find the new one.
+ * A new coordinator waits this long before it aborts any transaction. Producers could not reach a coordinator during
+ * the failover, and need some time to find the new one.
  */
 const takeoverMs = 5_000;
 /**
@@ -68,8 +68,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   /** Time on the monotonic clock at which the coordinator aborts an ongoing transaction. */
   readonly #deadlines = new Map<string, number>();
   /**
-   * For each producer, the partitions that lack the marker of an earlier transaction. These producers cannot begin a
-   * transaction.
+   * For each producer, the partitions that lack the marker of an earlier transaction. A producer with such a partition
+   * cannot begin a transaction.
    */
   readonly #hanging = new Map<string, Set<string>>();
   /**
@@ -77,7 +77,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
    * completion records, so the coordinator writes these records again.
    */
   readonly #unfinished = new Map<string, EndingTransaction>();
-  /** Estimated memory of all producers. */
+  /** Estimated memory for the state of all producers. */
   #sizeBytes = 0;
   #next = new PendingWrite();
   #inFlight: PendingWrite | undefined;
@@ -199,8 +199,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
   #describe(transactionalId: string): Decided {
     const producer = this.#producers.get(transactionalId);
     if (producer === undefined) return refused({ type: 'unknown-producer' });
-    // After a transaction has ended, the coordinator still stores its partitions. It needs them only to replace missing
-    // markers.
+    // After a transaction has ended, the coordinator still stores the partitions of that transaction. It needs them
+    // only to write missing markers again.
     const partitions = producer.startedMs === undefined ? [] : producer.partitions;
     return ok({ type: 'description', producer: { ...producer, partitions } });
   }
@@ -396,8 +396,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
       return { state: added.problem.type === 'concurrent-transaction' ? 'ending' : 'none', transaction };
     }
     if (openSince === undefined || typeof participant === 'string') return { state: 'none', transaction };
-    // The coordinator replaces a missing marker only if the producer has no transaction in progress. Otherwise, the
-    // leader asks again later.
+    // The coordinator writes a missing marker again only if the producer has no transaction in progress. Otherwise, the
+    // partition leader asks again later.
     const hanging = this.#hanging.get(transactionalId) ?? new Set();
     const place = topicIdPartitionText(participant);
     if (phase !== 'ongoing' && !isEnding(known) && !hanging.has(place)) {
@@ -408,7 +408,8 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
         type: 'send-outcome',
         transactionalId,
         transaction,
-        // T3: if the marker of the last transaction is missing, the new marker must have the same outcome.
+        // T3: if the marker of the last transaction is missing, the new marker must have the outcome of that
+        // transaction.
         outcome: hasParticipant && phase === 'complete-commit' ? 'commit' : 'abort',
         openSince,
         hangingIn: participant,
@@ -553,7 +554,7 @@ export class TransactionCoordinator implements StateMachine<TransactionEvent, Tr
 }
 
 /**
- * T6: returns the state of a producer whose latest record is older than an unclean election. The lost records may
+ * T6: returns the state of a producer whose latest record was written before an unclean election. The lost records may
  * contain any later epoch, so the producer gets the highest possible epoch. This epoch fences all instances of the
  * program, and the next instance gets a new producer id. An open transaction is aborted, because the surviving record
  * may lack some of its participants.
@@ -565,7 +566,7 @@ export function afterUncleanElection(producer: TransactionalProducer): Transacti
   return { ...producer, producerEpoch: producerEpochMax + 1, replacedEpoch: undefined, phase };
 }
 
-/** Estimates the memory of a producer. A character can need two bytes. */
+/** Estimates the memory for the state of a producer. Each character of a string counts as two bytes. */
 function producerBytes(transactionalId: string, producer: TransactionalProducer | undefined): number {
   if (producer === undefined) return 0;
   const groupsBytes = producer.groups.reduce((sum, group) => sum + 32 + 2 * group.length, 0);

@@ -29,6 +29,6 @@ export interface TransactionStart {
 }
 
 export interface ApplyOutcomeResponse {
-  /** If this field is defined, the coordinator copies it into the request, and sends the request again. */
+  /** If this field is defined, the coordinator must send the request again with this value as `start`. */
   readonly start: TransactionStart | undefined;
 }

@@ -7,8 +7,8 @@ import type { GroupId, ProducerId, TopicIdPartition } from '../base/ids.ts';
 
 export const transactionLimits = {
   /**
-   * Maximum estimated memory for all producers of one coordinator. One broker can run all twelve coordinators, so twelve
-   * times this size must fit into its heap.
+   * Maximum estimated memory for the state of all producers of one coordinator. One broker can run all twelve
+   * coordinators, so twelve times this size must fit into the broker's heap.
    */
   stateBytesMax: 24 * 1024 * 1024,
   /**
@@ -37,8 +37,8 @@ export const transactionLimits = {
 export type TransactionLimits = { readonly [Name in keyof typeof transactionLimits]: number };
 
 /**
- * The names are the same as in Kafka. In the phases `prepare-commit` and `prepare-abort`, the outcome is decided, but
- * some partitions may not have their markers yet.
+ * The phases of a transaction, with the same names as in Kafka. In the phases `prepare-commit` and `prepare-abort`, the
+ * outcome is decided, but some partitions may not have their markers yet.
  */
 export type TransactionPhase =
   | 'empty'

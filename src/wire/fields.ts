@@ -46,8 +46,8 @@ export function messageCodec<Properties, Wire, Value>(
 }
 
 /**
- * Counts the fields while the generated code reads them. A check after decoding would come too late to save CPU time
- * and memory.
+ * Returns a decoder that throws as soon as it has read more than `fieldsMax` fields. A check after decoding would come
+ * too late to save CPU time and memory.
  */
 function withFieldLimit<Wire>(type: MessageType<Wire>, fieldsMax: number): MessageType<Wire> {
   return {
@@ -156,7 +156,7 @@ export function timestampToWire(wallMs: number): { seconds: number; nanos: numbe
   return { seconds, nanos: Math.round(wallMs - seconds * 1000) * 1_000_000 };
 }
 
-/** Drops fractions of a millisecond. */
+/** Converts a protobuf timestamp to whole milliseconds since 1970. */
 export function timestampFromWire(field: string, wire: WireTimestamp | null | undefined): number {
   const wallMs = (wire?.seconds ?? 0) * 1000 + Math.floor((wire?.nanos ?? 0) / 1_000_000);
   return wallMs >= 0 && wallMs <= timestampMsMax
@@ -169,7 +169,10 @@ interface EmptyMessageType {
   decode(bytes: Uint8Array): unknown;
 }
 
-/** Rejects invalid bytes, and ignores unknown fields from newer clients. */
+/**
+ * Returns the codec for a message without fields. The codec rejects invalid bytes, and ignores unknown fields from
+ * newer clients.
+ */
 export function emptyMessageCodec(type: EmptyMessageType): Codec<undefined> {
   return messageCodec(
     type,

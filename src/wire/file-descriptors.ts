@@ -10,14 +10,17 @@ export interface DescriptorFile {
   readonly name: string;
   readonly packageName: string;
   readonly imports: readonly string[];
-  /** Full names of all objects in the file, including fields, oneofs, enum values, methods and extensions. */
+  /** Full names of all declarations in the file, including fields, oneofs, enum values, methods and extensions. */
   readonly symbols: readonly string[];
   readonly services: readonly string[];
   readonly extensions: readonly { readonly extendee: string; readonly number: number }[];
   readonly bytes: Uint8Array;
 }
 
-/** The descriptors are part of the build, so invalid data is a bug, and the function throws an error. */
+/**
+ * Returns the files of a descriptor set. Throws on invalid data, which is a bug because the descriptors are part of the
+ * build.
+ */
 export function readDescriptorSet(descriptorSet: Uint8Array): readonly DescriptorFile[] {
   const files = fieldsOf(descriptorSet)
     .filter((field) => field.number === 1)
@@ -26,13 +29,13 @@ export function readDescriptorSet(descriptorSet: Uint8Array): readonly Descripto
   return files;
 }
 
-/** Field 1 of the descriptor set, which contains the files. */
+/** Protobuf tag of field 1 of the descriptor set. This field contains the files. */
 const fileTag = 10;
 const sourceInfoField = 9;
 
 /**
- * Omits the comments and their positions. They make up most of the bytes. Without the comments, other code can decode
- * the descriptors in a third of the time.
+ * Returns the descriptor set without comments and source positions, which make up most of its bytes. Without the
+ * comments, other code can decode the descriptors in a third of the time.
  */
 export function withoutComments(descriptorSet: Uint8Array): Uint8Array {
   const smaller = Writer.create();
@@ -80,7 +83,7 @@ function texts(fields: readonly Field[], number: number): readonly string[] {
   return fields.filter((field) => field.number === number).map((field) => utf8.decode(field.bytes));
 }
 
-/** Returns the full name of an object. The field `name` has the number 1 in every descriptor message. */
+/** Returns the full name of a declaration. The field `name` has the number 1 in every descriptor message. */
 function nameIn(scope: string, bytes: Uint8Array): string {
   const [name] = texts(fieldsOf(bytes), 1);
   assert(name !== undefined, 'every object in a descriptor must have a name', { scope });

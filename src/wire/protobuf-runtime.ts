@@ -4,8 +4,8 @@
  * integer.
  *
  * When the generated code sets a field of a oneof, the other fields must be deleted. The function `keepOnly` deletes a
- * field only if it is set. The original function of protobufjs deletes the other fields even if they are not set. This
- * took 5 % of the CPU time of a busy voter.
+ * field only if it is set. The original function of protobufjs deletes the other fields even if they are not set. These
+ * needless deletions took 5 % of the CPU time of a busy voter.
  */
 import protobuf from 'protobufjs/minimal.js';
 

@@ -72,8 +72,8 @@ export function listRequestCodec(type: EncodableType<WireListRequest, WireListRe
 }
 
 /**
- * Returns the page token for a key. The first letter of the token is the version of its format. Clients must not rely
- * on this format.
+ * Returns the page token for the key of the last item on a page. The first letter of the token is the version of its
+ * format. Clients must not rely on this format.
  */
 export function pageTokenOf(key: string): string {
   return `a${Buffer.from(key).toString('base64url')}`;
@@ -166,7 +166,7 @@ export interface EnumNames<Name extends string> {
   toWire(name: Name): number;
   /** Returns the name for the number, or undefined if this release does not know the number. */
   find(wire: number): Name | undefined;
-  /** Rejects numbers that this release does not know. */
+  /** Returns the name for the number. Rejects numbers that this release does not know. */
   fromWire(field: string, wire: number | null | undefined): Name;
 }
 

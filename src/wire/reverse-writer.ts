@@ -1,7 +1,7 @@
 /**
  * Writes a protobuf message from its end to its beginning. The length of an inner message is therefore known before its
- * header is written. The caller must write the fields in reverse order. The last `followingBytes` bytes of the message
- * are not copied: the caller sends them after the written bytes.
+ * header is written. The caller must write the fields in reverse order. The writer only counts the last
+ * `followingBytes` bytes of the message: the caller sends them separately, after the writer's output.
  */
 import { assert } from '../base/assert.ts';
 
@@ -25,7 +25,8 @@ export class ReverseWriter {
   }
 
   /**
-   * Supports values from 0 to 2^53-1, but not the types sint32 and sint64. Omits the value 0, because 0 is the default.
+   * Writes a varint field with a value from 0 to 2^53-1. Does not use the ZigZag encoding of sint32 and sint64. Omits
+   * the value 0, because 0 is the default.
    */
   number(field: number, value: number): void {
     if (value === 0) return;
@@ -44,8 +45,8 @@ export class ReverseWriter {
   }
 
   /**
-   * Ends a field that contains an inner message. `lengthBefore` is the value that `length` had before the inner message
-   * was written.
+   * Writes the tag and the length in front of an inner message. `lengthBefore` is the value that `length` had before
+   * the inner message was written.
    */
   close(field: number, lengthBefore: number): void {
     this.#varint(this.length - lengthBefore);

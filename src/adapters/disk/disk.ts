@@ -88,7 +88,7 @@ export class NodeDisk implements Disk {
 
   /**
    * If `makeFolder` has created the root folder, this method syncs the parent folders. Callers cannot sync the parents,
-   * because the interface `Disk` has no paths for them.
+   * because all paths in the interface `Disk` are inside the root folder.
    */
   async #syncAboveRoot(made: string): Promise<void> {
     for (let folder = this.#absolute(''); folder.length >= made.length; folder = dirname(folder))

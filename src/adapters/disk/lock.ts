@@ -24,7 +24,7 @@ export async function lockFolderOfDisk(path: string, absolutePath: string): Prom
   // FileHandle.
   const descriptor = await nodeDiskFunctions.open(absolutePath, constants.O_RDONLY | constants.O_DIRECTORY);
   const name = `.lock-${randomBytes(16).toString('hex')}`;
-  // The path of a Unix socket can have only about 100 bytes, so the lock uses a short path through `/proc` if possible.
+  // The path of a Unix socket is limited to about 100 bytes, so the lock uses a short path through `/proc` if possible.
   const folderAddress = process.platform === 'linux' ? `/proc/self/fd/${descriptor}` : absolutePath;
   const addressOf = (claim: string): string => `${folderAddress}/${claim}`;
   let server: net.Server | undefined;

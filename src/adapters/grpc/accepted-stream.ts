@@ -31,7 +31,10 @@ import { http2StreamOf } from './internals.ts';
 import type { ListenerLimits } from './options.ts';
 import { toGrpcStatus, wantsLateStatus } from './status.ts';
 
-/** A window of 1 MiB reaches this limit only if its frames have at most 32 bytes. A produce request is larger. */
+/**
+ * Limit for the buffered DATA frames of a stream. In a window of 1 MiB, only frames of at most 32 bytes can reach it. A
+ * produce request is larger.
+ */
 const bufferedChunksMax = 32_768;
 /** Size of the header of each gRPC message. */
 const prefixBytes = 5;
@@ -57,7 +60,7 @@ export interface AcceptedStreamOptions {
 /**
  * A client cancels a call at its deadline. The deadline on the server is slightly later, because the server starts its
  * timer when the call arrives. So if a cancellation arrives shortly before the server's deadline, the server reports
- * `deadline-exceeded`. This constant is the maximum time between the two.
+ * `deadline-exceeded`. This constant is the maximum time between the cancellation and that deadline.
  */
 const deadlineSlackMsMax = 1000;
 
@@ -72,7 +75,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
   readonly #outflow: SendWindow;
   readonly #inflow: ReceiveWindow;
   readonly #receivedBytes: ReceivedBytes;
-  /** The HTTP/2 stream that carries the call. It is undefined if this version of grpc-js does not expose it. */
+  /** The HTTP/2 stream that carries the call. It is undefined if this version of grpc-js does not expose the stream. */
   readonly #http2Stream: ServerHttp2Stream | undefined;
   /** Address of the client. The stream stores the address, because a closed socket has no address. */
   readonly #peer: string;
@@ -166,7 +169,7 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     if (this.#isOver) return;
     this.#ownEnd = status;
     this.#inflow.stop();
-    // If the caller does not read the remaining messages in time, the server resets the stream to free their memory.
+    // If the client does not read the remaining messages in time, the server resets the stream to free their memory.
     const { closeFlushMsMax } = this.#parts.listenerLimits;
     if (this.#deadlineAtMs - Date.now() > closeFlushMsMax) this.#resetAfter(closeFlushMsMax);
     this.#parts.call.sendStatus(toGrpcStatus(status, this.#lateStatus && this.#hasSent));
@@ -217,8 +220,8 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
     const remainingMs = Math.max(0, deadlineAtMs - Date.now());
     this.#deadlineAtMs = deadlineAtMs;
     this.#deadlineSlackMs = Math.min(deadlineSlackMsMax, remainingMs / 4);
-    // grpc-js ends a call at its deadline only if the caller has received all sent data. This timer also ends the call
-    // if the caller has stopped reading.
+    // grpc-js ends a call at its deadline only if the client has received all sent data. This timer ends the call even
+    // if the client has stopped reading.
     this.#setTimer(remainingMs, () => this.#extendDeadline());
   }
 
@@ -249,8 +252,8 @@ export class GrpcAcceptedStream extends ServerInterceptingCall implements Accept
   }
 
   /**
-   * While the handler does not read, Node.js buffers one window of data, and stores each DATA frame as an object. The
-   * method wraps `push`, because no event reports these chunks.
+   * Limits the number of buffered DATA frames. While the handler does not read, Node.js buffers one window of data,
+   * with one object per frame. The method wraps `push`, because no event reports these frames.
    */
   #countChunks(stream: ServerHttp2Stream): void {
     let bufferedChunks = 0;

@@ -204,7 +204,7 @@ class TlsCredentials extends ChannelCredentials {
  */
 const tokenAgeMsMax = 1000;
 
-/** Adds the password or the token to each call. grpc-js sends them only over TLS (RFC 7617, RFC 6750). */
+/** Adds the password (RFC 7617) or the token (RFC 6750) to each call. grpc-js sends these credentials only over TLS. */
 function loginOf({ login, token }: ChannelTls): CallCredentials {
   if (login === undefined && token === undefined) return CallCredentials.createEmpty();
   let latest: Promise<string> | undefined;

@@ -116,8 +116,8 @@ export class SendWindow {
 }
 
 /**
- * Memory that a header or a chunk of data needs in addition to its bytes. Without this amount, a client could exceed the
- * memory limits a hundred times over with chunks of one byte.
+ * Memory that a header or a chunk of data needs in addition to its bytes. If this overhead were not counted, a client
+ * that sends 1-byte chunks could use a hundred times the memory limit.
  */
 export const chunkOverheadBytes = 128;
 
@@ -141,7 +141,7 @@ export class ReceivedBytes {
     return this.#budget.reserve(this.#peer, bytes + chunkOverheadBytes);
   }
 
-  /** `frameBytes` includes the prefix of the message. */
+  /** Stops counting a message that has reached the handler. `frameBytes` includes the message prefix. */
   onDelivered(frameBytes: number, nowMs: number): void {
     this.#waitingSinceMs = nowMs;
     this.#release(Math.min(this.#bytes, frameBytes));
@@ -149,7 +149,7 @@ export class ReceivedBytes {
 
   /**
    * Restarts the timeout of an incomplete message. While the handler is not reading, the sender cannot complete the
-   * message, so this time must not count.
+   * message, so that period must not count toward the timeout.
    */
   pause(nowMs: number): void {
     this.#waitingSinceMs = nowMs;
@@ -189,16 +189,16 @@ interface Unread {
 const unreadMsMax = 2000;
 
 /**
- * Limits the total of the unread bytes in all streams of a listener. A byte is unread if the stream has sent it, but
- * the caller has not received it yet. If the total exceeds `bytesMax`, the listener selects the stream whose caller has
- * received nothing for the longest time. It closes this stream if the caller is stuck (`unreadMsMax`). If the total
- * exceeds twice `bytesMax`, the listener closes this stream even if the caller is not stuck.
+ * Limits the total unread bytes in all streams of a listener. A byte is unread if the stream has sent it, but the
+ * client has not received it yet. If the total exceeds `bytesMax`, the listener selects the stream whose client has
+ * received nothing for the longest time. It closes this stream if the client is stuck (`unreadMsMax`). If the total
+ * exceeds twice `bytesMax`, the listener closes this stream even if the client is not stuck.
  */
 export class UnreadBudget {
   readonly bytesMax: number;
   bytes = 0;
   cutOffCount = 0;
-  /** The first entry is the stream whose caller has received nothing for the longest time. */
+  /** The first entry is the stream whose client has received nothing for the longest time. */
   readonly #streams = new Map<Closable, Unread>();
 
   constructor(bytesMax: number) {

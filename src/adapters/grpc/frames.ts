@@ -45,7 +45,10 @@ export function bytesOf(parts: OwnedParts): number {
   return bytes;
 }
 
-/** Parts of at least `looseBytesMin` bytes are not copied, so they must not change until the stream has sent them. */
+/**
+ * Encodes messages as gRPC frames. Parts of at least `looseBytesMin` bytes are not copied, so they must not change
+ * until the stream has sent them.
+ */
 export function ownedFrames(ownedMessages: readonly OwnedParts[]): readonly Uint8Array[] {
   let copiedBytes = 0;
   for (const parts of ownedMessages) {
@@ -113,7 +116,7 @@ export class FrameBlocks {
   }
 
   /**
-   * Returns reusable blocks for a frame. If the last part of the frame would fill less than half of a block, the caller
+   * Returns reusable blocks for a frame. If the last part of the frame would fill less than half of a block, `copy`
    * allocates a smaller buffer for this part. The memory limits count only the frame sizes, so nearly empty blocks
    * would use much more memory than the limits allow.
    */
@@ -152,8 +155,7 @@ export function writePieces(stream: Duplex, pieces: readonly Uint8Array[], onWri
     if (at < pieces.length - 1) stream.write(piece);
     else
       stream.write(piece, (error) => {
-        // Also checks whether the stream is closed. Node.js drops the remaining data of a closed stream without an
-        // error.
+        // Checking `error` is not enough: Node.js drops the remaining data of a closed stream without an error.
         if ((error ?? undefined) === undefined && !stream.destroyed && !stream.closed) onWritten();
       });
   });

@@ -58,9 +58,9 @@ function isStream(value: unknown): boolean {
 }
 
 /**
- * With the default window of 64 KiB, a client can send only 64 KiB per round trip. This allows 0.5 GB/s on loopback,
- * but less than 1 MB/s with a round trip of 100 ms. The caller must call this function before grpc-js creates the
- * HTTP/2 server.
+ * Enlarges the receive window of each stream. By default, a client can send only 64 KiB per round trip. This allows 0.5
+ * GB/s on loopback, but less than 1 MB/s with a round trip of 100 ms. The caller must call this function before grpc-js
+ * creates the HTTP/2 server.
  */
 export function widenStreamWindows(server: Server, windowBytes: number): Result<void, MissingInternal> {
   const options = internalField(server, 'commonServerOptions');
@@ -85,7 +85,7 @@ const encodingHeader = 'grpc-encoding';
  * The function replaces the name of the encoding by an unknown name, so grpc-js answers with `unimplemented`.
  */
 export function refuseCompression(http2Server: Http2Server): void {
-  // This listener runs before the listener of grpc-js, so grpc-js gets the changed headers.
+  // This event handler runs before the handler of grpc-js, so grpc-js gets the changed headers.
   http2Server.prependListener('stream', (_stream: unknown, headers: IncomingHttpHeaders) => {
     const encoding = headers[encodingHeader];
     if (encoding !== undefined && encoding !== 'identity') headers[encodingHeader] = 'not supported by this node';
@@ -103,7 +103,7 @@ const timeoutHeader = 'grpc-timeout';
 const unitsMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000 };
 
 export function ignoreFarDeadlines(http2Server: Http2Server): void {
-  // This listener runs before the listener of grpc-js, so grpc-js gets the changed headers.
+  // This event handler runs before the handler of grpc-js, so grpc-js gets the changed headers.
   http2Server.prependListener('stream', (_stream: unknown, headers: IncomingHttpHeaders) => {
     const [, digits = '', unit = ''] = /^(\d{1,8})([HMS])$/.exec(String(headers[timeoutHeader])) ?? [];
     if (Number(digits) * (unitsMs[unit] ?? 0) > deadlineMsMax) delete headers[timeoutHeader];

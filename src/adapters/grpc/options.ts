@@ -8,7 +8,9 @@ import type { EventLog } from '../../ports/event-log.ts';
 import type { StreamLimits } from '../../ports/stream.ts';
 import type { ListenerTls } from '../tls.ts';
 
-/** CA and client certificate of a channel, as the contents of PEM files. The values can change at any time. */
+/**
+ * CA certificate and client certificate of a channel, as the contents of PEM files. The values can change at any time.
+ */
 export interface ChannelTls {
   /** CA of the listeners' certificates. If the CA is undefined, the channel accepts the CAs that Node.js trusts. */
   readonly ca: Uint8Array | undefined;
@@ -40,7 +42,7 @@ export interface ListenerLimits {
   readonly messageMsMax: number;
   /** Limit per connection for the bytes that have arrived but have not reached a handler. */
   readonly connectionBytesMax: number;
-  /** The same limit for all connections of the listener together. */
+  /** Like `connectionBytesMax`, but for all connections of the listener together. */
   readonly listenerBytesMax: number;
   readonly keepaliveMs: number;
   readonly keepaliveAnswerMsMax: number;
@@ -69,7 +71,10 @@ export function handshakeLimits({
   return { handshakeMsMax, handshakesMax: Math.max(1, connectionsMax / handshakesPart) };
 }
 
-/** Enough for all streams of one connection, each with the largest headers and a small request. */
+/**
+ * Lower bound of `waitingBytesMax`: enough for all streams of one connection, each with the largest headers and a small
+ * request.
+ */
 const waitingBytesMin = 32 * 1024 * 1024;
 
 /** Returns the memory limit for the calls that a listener has not started yet. */

@@ -1,7 +1,7 @@
 /**
  * Converts between the status of a stream and gRPC trailers. grpc-js reports an error status to the caller immediately,
- * even if it has not delivered all messages yet. The status OK does not have this problem. Odradek clients therefore
- * get the status OK, with the error in the trailers `lateCodeKey` and `lateMessageKey`.
+ * even if it has not delivered all messages yet. Only the status OK waits until all messages are delivered. Odradek
+ * clients therefore get the status OK, with the error in the trailers `lateCodeKey` and `lateMessageKey`.
  */
 import { Metadata, status as grpcCodes, type StatusObject } from '@grpc/grpc-js';
 import { type Status, statusCodes, statusNameOf, statusOf, statusOk } from '../../base/status.ts';

@@ -1,7 +1,7 @@
 /**
- * Limits the number of incoming calls that a grpc-js server starts in one iteration of the event loop. The connections
- * take turns. The limit is needed because one packet can open and reset hundreds of streams. grpc-js needs about a
- * millisecond for each stream.
+ * Limits the number of incoming calls that a grpc-js server starts in one iteration of the event loop. The calls wait
+ * in a round-robin queue of connections. Without the limit, one packet could open and reset hundreds of streams, and
+ * grpc-js needs about a millisecond for each stream.
  *
  * The scheduler also limits the memory of the calls that wait. No other limit counts these calls, and the node has not
  * checked their credentials yet.
@@ -30,8 +30,9 @@ const streamOverheadBytes = 4096;
 /** A reset takes about 0.1 ms, so thousands of resets in one iteration would block the event loop. */
 export const resetsPerTurnMax = 128;
 /**
- * A refused stream uses memory until its reset. Above these numbers of refused streams, the scheduler closes each
- * connection that opens many streams: first only in the networks of the refused streams, and then in all networks.
+ * Limits for the number of refused streams, which use memory until they are reset. Above `sameNetwork`, the scheduler
+ * closes a connection with many waiting calls if its network has refused streams. Above `everyNetwork`, it closes such
+ * connections from any network.
  */
 export const refusedMax = { sameNetwork: 10_000, everyNetwork: 30_000 };
 
@@ -45,12 +46,12 @@ interface Connection {
 
 interface Arrived {
   readonly stream: ServerHttp2Stream;
-  /** Starts the call. It is undefined after the call has left the queue, so that the headers of the call are freed. */
+  /** Starts the call. Set to undefined when the call leaves the queue, to free the call's headers. */
   begin: (() => void) | undefined;
   bytes: number;
 }
 
-/** All other handlers of the event `stream` must already be registered. */
+/** Adds the scheduler to the server. All other handlers of the event `stream` must already be registered. */
 export function scheduleStreamsFairly(http2Server: Http2Server, waitingBytesMax: number): void {
   const begins = http2Server.listeners('stream');
   http2Server.removeAllListeners('stream');
@@ -83,7 +84,7 @@ function removeUnusableHeaders(headers: IncomingHttpHeaders): void {
   }
 }
 
-/** A closure inside the handler of the event `stream` would keep the headers of a refused stream in memory. */
+/** Defined outside the `stream` handler, because a closure would keep the headers of a refused stream in memory. */
 function ignoreError(): void {}
 
 type Line = FairQueue<Connection, Arrived>;
@@ -127,8 +128,8 @@ class StreamScheduler {
   }
 
   /**
-   * With header compression, a call with oversized headers needs only a few bytes. Unlimited resets of such calls could
-   * block the event loop, so the scheduler closes the connection after some of them.
+   * Resets a call with oversized headers, or closes the connection after too many such calls. With header compression,
+   * a client can send such a call in a few bytes, and unlimited resets could block the event loop.
    */
   refuseOversized(stream: ServerHttp2Stream): void {
     const { session } = stream;
@@ -173,7 +174,7 @@ class StreamScheduler {
     });
   }
 
-  /** Starts the next open call of the queue. Returns false if the queue contains no open call. */
+  /** Starts the next queued call whose stream is still open. Returns false if there is no such call. */
   #beginNext(line: Line): boolean {
     for (let next = line.takeNext(); next !== undefined; next = line.takeNext()) {
       const { owner: connection, item: arrived } = next;
@@ -241,7 +242,9 @@ class StreamScheduler {
     }
   }
 
-  /** Compares the networks first, so that an attacker gains nothing from many small connections. */
+  /**
+   * Compares the memory use of the two networks first, so that an attacker gains nothing from many small connections.
+   */
   #usesMore(one: Connection, other: Connection): boolean {
     const difference = this.#bytesByNetwork.usedBy(one.network) - this.#bytesByNetwork.usedBy(other.network);
     return difference === 0 ? one.waitingBytes > other.waitingBytes : difference > 0;

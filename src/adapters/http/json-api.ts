@@ -69,7 +69,10 @@ interface JsonMethod {
   readonly isReadOnly: boolean;
 }
 
-/** HTTP status of a call that failed. Most errors of a stream are in its last message, after the HTTP status 200. */
+/**
+ * HTTP status of a call that failed. A streaming call usually has the HTTP status 200 and reports its error in its last
+ * message.
+ */
 const httpStatuses: Readonly<Record<Exclude<StatusName, 'ok'>, number>> = {
   cancelled: 499,
   unknown: 500,
@@ -163,8 +166,8 @@ export class JsonApi {
       return refused({ httpStatus: 403, status: statusOf('permission-denied', originProblem) });
     const method = this.#methods.get(name);
     if (method === undefined) {
-      // The error suggests a similar method name, but not to anonymous clients. The search for the name takes
-      // milliseconds, so many such requests could block the node.
+      // Anonymous clients get no suggestion of a similar method name. The search takes milliseconds, so many such
+      // requests could block the node.
       const nearest = identity?.type === 'anonymous' ? '' : suggestion(shortened(name), this.#methods.keys());
       const message = `the API has no method ${quoted(name)}${nearest}`;
       return refused({ httpStatus: 404, status: statusOf('unimplemented', message) });
@@ -231,8 +234,8 @@ const keptReplyBytes = { min: 8 * 1024, max: 256 * 1024 };
 const keptRepliesMax = 16;
 
 /**
- * Converts responses to JSON, and caches the latest large results. Several pages of the web console often request the
- * same long list. The conversion is the most expensive part of such a request.
+ * Converts responses to JSON, and caches the latest large results. Several open pages of the web console often request
+ * the same long list. The conversion is the most expensive part of such a request.
  */
 export class ReplyConverter {
   readonly #kept: { readonly codec: object; readonly message: Buffer; readonly json: Buffer }[] = [];
@@ -378,8 +381,9 @@ class JsonStream implements AcceptedStream, Closable {
     clearTimeout(this.#timer);
     const { response } = this.#call;
     this.#timer = setTimeout(() => response.destroy(), closeFlushMsMax).unref();
-    // A browser sends its credentials to a new path only after the status 401. A stream therefore also gets this status,
-    // although the Connect protocol specifies 200. Connect clients convert 401 to the code `unauthenticated`.
+    // A browser sends its credentials to a new path only after a response with the status 401. The node therefore uses
+    // 401 for streaming calls too, although the Connect protocol specifies 200. Connect clients convert 401 to the code
+    // `unauthenticated`.
     const asksForCredentials = status.name === 'unauthenticated' && !response.headersSent;
     if (!this.#method.isUnary && !asksForCredentials) {
       this.#writeHead();
@@ -472,8 +476,8 @@ class JsonStream implements AcceptedStream, Closable {
     this.#outflow.sent(frame.length);
     unread.onSent(this, frame.length, performance.now());
     response.write(frame, (error) => {
-      // A failed write does not restore the credit. Otherwise, on Node.js 26, the handler could send in an endless
-      // loop, and the event `close` would never be emitted.
+      // A failed write does not restore the handler's flow-control credit. Otherwise, on Node.js 26, the handler could
+      // send in an endless loop, and the event `close` would never be emitted.
       if (error instanceof Error) return;
       unread.onRead(this, frame.length, performance.now());
       const creditIsBack = this.#outflow.written(frame.length);

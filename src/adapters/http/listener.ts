@@ -63,8 +63,8 @@ export class HttpListener {
   #endpoint = '';
   readonly #options: HttpListenOptions;
   /**
-   * By default, Node.js itself answers a request without the header `host` or with the header `expect`. These responses
-   * would not count for the limit of `#serveInTurn`.
+   * By default, Node.js itself answers requests that have no `host` header, and requests that have an `expect` header.
+   * Such requests would bypass the limit in `#serveInTurn`.
    */
   readonly #server = createServer({ keepAliveTimeout: connectionIdleMsMax, requireHostHeader: false })
     .on('request', (request, response) => this.#serveInTurn(limitUnreadChunks(request), response))
@@ -148,12 +148,12 @@ export class HttpListener {
 
   /**
    * Serves a request only after the previous response of its connection is complete. A waiting response has no socket,
-   * so Node.js 20 does not emit `close` for it when the connection closes. If its call had already started, the call
+   * so Node.js 20 does not emit `close` for it when the connection closes. A call that started with such a response
    * would never end.
    *
-   * One request is allowed to wait, even without pipelining: a client can receive a response and send its next request
-   * before Node.js reports the end of the write. If a second request has to wait, the client is using pipelining, and
-   * the listener closes the connection.
+   * One request is allowed to wait. This can happen without pipelining: a client can receive a response and send its
+   * next request before Node.js reports the end of the write. If a second request has to wait, the client is using
+   * pipelining, and the listener closes the connection.
    */
   #serveInTurn(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
@@ -244,8 +244,8 @@ export class HttpListener {
 }
 
 /**
- * The parser of Node.js always finishes the data of one read, even after its connection was closed. One read can contain
- * thousands of pipelined requests. This function therefore passes the data to the parser in slices.
+ * The HTTP parser of Node.js always parses all data of one read, even after the connection was closed. One read can
+ * contain thousands of pipelined requests. This function therefore passes the data to the parser in slices.
  */
 function parseInSlices(socket: Socket): void {
   const parsers = socket.listeners('data');
@@ -259,7 +259,10 @@ function parseInSlices(socket: Socket): void {
   });
 }
 
-/** Until a handler reads the body, Node.js stores each chunk as an object, and counts only the bytes of the chunks. */
+/**
+ * Closes the connection if the body has too many unread chunks. Node.js stores each chunk as an object, but limits only
+ * their total bytes, not their number.
+ */
 function limitUnreadChunks(request: IncomingMessage): IncomingMessage {
   let unreadChunks = 0;
   const push = request.push.bind(request);

@@ -49,7 +49,7 @@ export interface LevelRange {
   readonly reverse: boolean;
 }
 
-/** Tests can replace these functions. */
+/** The LevelDB functions that a store uses. Tests can replace them. */
 export interface LevelDatabase {
   get(key: string): Promise<Uint8Array | undefined>;
   iterator(range: LevelRange): { all(): Promise<[string, Uint8Array][]> };
@@ -110,10 +110,7 @@ class LevelKeyValueStore implements KeyValueStore {
     });
   }
 
-  /**
-   * LevelDB ignores an empty batch, even with `sync`. To force the sync, the function adds the deletion of an unused
-   * key.
-   */
+  /** LevelDB ignores an empty batch, even with `sync`. To force the sync, the function deletes an unused key. */
   #operationsOf(writes: readonly KeyValueWrite[], sync: boolean): LevelWrite[] {
     if (writes.length === 0 && sync) return [{ type: 'del', key: keyNeverUsed }];
     return writes.map((write) => (write.type === 'put' ? write : { type: 'del', key: write.key }));

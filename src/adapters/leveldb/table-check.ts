@@ -1,7 +1,7 @@
 /**
  * Verifies the tables of a LevelDB folder before LevelDB opens it. LevelDB does not verify the checksums of tables, and
- * a damaged table causes wrong values or ends the process. The check reads only the tables in the manifest. Other
- * tables may be incomplete after a power failure, and LevelDB deletes them.
+ * a damaged table causes wrong values or ends the process. The check reads only the tables that the manifest lists.
+ * Other tables may be incomplete after a power failure, and LevelDB deletes them.
  */
 import { DiskError, type Disk } from '../../ports/disk.ts';
 import { StoreDamageError } from '../../ports/key-value-store.ts';
@@ -104,7 +104,7 @@ export function liveTablesOfLevelManifest(manifest: Uint8Array): readonly LiveTa
   return edits === undefined ? undefined : [...live.values()];
 }
 
-/** Ignores an incomplete edit at the end of the manifest, because LevelDB ignores this edit too. */
+/** Splits the manifest into edits. Like LevelDB, the function ignores an incomplete edit at the end. */
 function editsOf(manifest: Buffer): readonly Buffer[] | undefined {
   const edits: Buffer[] = [];
   let fragments: Buffer[] = [];

@@ -173,7 +173,10 @@ function brokerFindings({ quorum, image: { brokers, topics }, silentNodes }: Hea
   ];
 }
 
-/** The function ignores fenced brokers, because the metadata gets the Kafka endpoint when a broker becomes active. */
+/**
+ * Reports active brokers without a Kafka listener. Fenced brokers are ignored, because a broker's Kafka endpoint is
+ * stored in the metadata only when the broker becomes active.
+ */
 function kafkaListenerFindings(image: MetadataImage): HealthFinding[] {
   const brokers = [...image.brokers.values()];
   if (brokers.every(({ endpoints }) => endpoints.kafka === undefined)) return [];
@@ -190,7 +193,10 @@ function kafkaListenerFindings(image: MetadataImage): HealthFinding[] {
   ];
 }
 
-/** Without a leader of the quorum, the metadata still names a stopped broker as the leader of its partitions. */
+/**
+ * Reports partitions whose leader does not respond. While the quorum has no leader, the metadata still lists a stopped
+ * broker as a partition leader.
+ */
 function silentLeaderFindings({ quorum, image, silentNodes }: HealthInputs): HealthFinding[] {
   if (quorum.leaderId !== undefined) return [];
   const unavailable = [...image.topics.values()].flatMap(({ name, partitions }) =>
@@ -373,8 +379,8 @@ function drainFindings(image: MetadataImage): HealthFinding[] {
 }
 
 /**
- * Returns the summary and the remedy for a broker that has unmovable replicas: `count` of its replicas cannot move to
- * any other broker. `odradek broker drain` also prints these texts.
+ * Returns the summary and the remedy for a broker with `count` replicas that cannot move to any other broker.
+ * `odradek broker drain` also prints these texts.
  */
 export function unmovableReplicas(brokerId: BrokerId, count: number): Pick<HealthFinding, 'summary' | 'remedy'> {
   return {

@@ -139,8 +139,8 @@ async function logDirsOf(
     };
   }
   if (state === 'fenced') return noLogDirs(brokerId, unreachableBroker(brokerId));
-  // The other broker does not know the user, so its response can contain topics that the user may not describe. This
-  // node removes these topics from the list of logs and from the total sizes.
+  // The other broker does not know the user, so its response can contain topics that the user may not describe. The
+  // forwarding node removes these topics from the list of logs and from the total sizes.
   const isClient = context.identity?.type === 'client';
   const call = {
     context,

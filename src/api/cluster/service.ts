@@ -76,7 +76,10 @@ export function clusterService(options: ClusterServiceOptions): Service {
           revision,
         });
       }),
-      /** `GetHealth` works without a quorum. Without a leader, the revision cannot change, so the wait ends early. */
+      /**
+       * `GetHealth` works without a quorum. If the quorum has no leader, the revision cannot change, so the wait for
+       * `revisionMin` ends early.
+       */
       GetHealth: unaryMethod(getHealthRequestCodec, getHealthResponseCodec, async (context, request) => {
         const { revisionMin, maxWaitMs = 0 } = request;
         const wait = { waitMs: maxWaitMs, endsEarly: () => !hasLeader(describeQuorum()) };
@@ -85,7 +88,7 @@ export function clusterService(options: ClusterServiceOptions): Service {
         if (!quorum.ok) return quorum;
         const found = metadata.find();
         if (!found.ok) return found;
-        // The change that has ended the wait may have deleted the permission of the client.
+        // The client may have lost its permission during the wait.
         const allowed = checkAccess(context, found.value.image, clusterAccess('describe'));
         if (!allowed.ok) return allowed;
         const image = withoutHiddenNames(context.identity, found.value.image);
@@ -157,7 +160,7 @@ function brokerChangeMethods(
       const quorum = describeQuorum();
       if (!quorum.ok) return quorum;
       const { brokerId } = request.command;
-      // Removing a broker stops its process. A voter in the same process would stop too.
+      // Rejects the request if the node is also a voter: removing the broker would stop the whole process.
       if (quorum.value.voters.some(({ voterId }) => Number(voterId) === brokerId)) return refused(isVoter(brokerId));
       const made = await metadata.change(context, 'broker-changed', { ...request, paths: updatePaths });
       return made.ok ? ok({ revision: made.value.revision }) : made;

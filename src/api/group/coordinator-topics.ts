@@ -66,9 +66,10 @@ export function groupsTopicMissing(group: GroupId): ApiProblem {
 }
 
 /**
- * Returns undefined for the default replication factor. Only with the default does the controller place replicas on
- * fenced brokers. While the cluster starts, only one broker may be active, and the default could result in a single
- * copy of the records. The function then counts all registered brokers, so that the controller rejects the command.
+ * Returns the replication factor of an internal topic, or undefined to use the default. The controller places replicas
+ * on fenced brokers only with the default. While the cluster starts, few brokers are active, and the default could
+ * result in a single copy of the records. The function then computes the factor from the number of registered brokers,
+ * so that the controller rejects the command.
  */
 function replicationFactorFor(image: MetadataImage): number | undefined {
   const isChosen = configValue(image, { scope: 'cluster' }, 'default.replication.factor') !== 'auto';

@@ -18,7 +18,7 @@ import { partitionsPerRequestMax, type OffsetSpec, type PartitionRef } from '../
 import { fetchBatches, listOffset, listOffsetsMethod, type LeaderReads } from '../log/leader-client.ts';
 
 const concurrentCallsMax = 32;
-/** The search for the next record of a group skips at most this number of markers and aborted batches. */
+/** The search for the next record of a group skips at most this number of transaction markers and aborted batches. */
 const skippedBatchesMax = 16;
 
 export async function withLag(reads: LeaderReads, group: GroupDescription, wallMs: number): Promise<GroupDescription> {
@@ -69,9 +69,9 @@ async function lagOf(
 }
 
 /**
- * Skips the markers and aborted batches at the offset `from`. Many consumers commit the offset after their last record,
- * and a marker can be at this offset. If the marker counted as a record, a group would show a lag even after it has
- * processed all records.
+ * Skips the transaction markers and aborted batches at the offset `from`. Many consumers commit the offset after their
+ * last record, and a marker can be at this offset. If the marker counted as a record, a group would show a lag even
+ * after it has processed all records.
  */
 async function findNextRecord(
   reads: LeaderReads,

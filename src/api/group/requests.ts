@@ -46,7 +46,10 @@ import { hostOfCaller, type RequestContext } from '../server/request-context.ts'
 
 type CoordinatorResult<Reply> = Promise<Result<Reply, ApiProblem>>;
 
-/** A pattern can match every topic, so the client needs the permission to describe all topics. */
+/**
+ * Checks that the client may describe the subscribed topics. A pattern can match every topic, so it requires the
+ * permission to describe all topics.
+ */
 export function checkSubscription(
   context: RequestContext,
   image: MetadataImage,
@@ -72,7 +75,8 @@ export function checkTopics(
   operation: 'describe' | 'read',
 ): Result<void, ApiProblem> {
   for (const { topicId, topic: name } of topics) {
-    // An unknown id without a name is rejected. The coordinator may already know the id, and it checks no ACLs.
+    // This node rejects an unknown id without a name, because it cannot check the ACLs for that topic. The coordinator
+    // may already know the id, and would not check them.
     if (topicId !== undefined && (name === '' || image.topics.has(topicId))) {
       const problem = findTopicProblem(context, image, { operation, topicId });
       if (problem !== undefined) return refused(problem);
@@ -238,7 +242,8 @@ function isOfType<Type extends GroupAnswer['type']>(
 
 export function findTopicId(image: MetadataImage, { topicId, topic }: TopicSelector): Result<TopicId, ApiProblem> {
   const found = topicId ?? image.topicIdsByName.get(topic);
-  // The id must belong to the name, because a node that does not know the id yet checks the ACLs only for the name.
+  // The id and the name must refer to the same topic. A node that does not know the id yet checks the ACLs only for the
+  // name.
   const nameOfId = topic === '' || topicId === undefined ? undefined : image.topics.get(topicId)?.name;
   return found === undefined || (nameOfId ?? topic) !== topic
     ? refused(unknownTopic({ by: 'name', name: topic, topicId: undefined }))

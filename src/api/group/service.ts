@@ -140,7 +140,10 @@ export function groupService(options: GroupServiceContext): Service {
   };
 }
 
-/** Without this check, a client could change the offsets in the open transaction of another user. */
+/**
+ * The error for a client that sends a producer id. If the node accepted the id, a client could change the offsets in
+ * the open transaction of another user.
+ */
 const producerFromClient = atField(
   'invalid-request',
   'producer_id',
@@ -155,12 +158,13 @@ async function heartbeat(
   const known = options.metadata.find();
   if (!known.ok) return known;
   const { image } = known.value;
-  // If the request selects a topic by name, an ACL check is needed. Otherwise, the coordinator's error for an unknown
-  // name would reveal which topics exist.
+  // Topics that the request selects by name need an ACL check. Without this check, the coordinator's error for an
+  // unknown name would reveal which topics exist.
   const ownedByName = request.owned.filter(({ topicId }) => topicId === undefined);
   const subscribed = checkSubscription(context, image, request.member?.topics ?? []);
   const allowed = subscribed.ok ? checkTopics(context, image, ownedByName, 'describe') : subscribed;
-  // The coordinator rejects a name that does not belong to the id. A client could use this error to guess the name.
+  // Removes the name if a topic has an id. The coordinator rejects a name that does not match the id, and a client
+  // could use that error to guess topic names.
   const owned = request.owned.map((each) => (each.topicId === undefined ? each : { ...each, topic: '' }));
   const reply = allowed.ok ? await callCoordinator(options, context, heartbeatMethod, { ...request, owned }) : allowed;
   if (!reply.ok) return reply;
@@ -298,7 +302,10 @@ const listMsMax = 30_000;
 /** Maximum number of groups in a cached list. Longer lists would need too much memory. */
 const keptGroupsMax = 20_000;
 
-/** Caches the latest list, because the node needs much processor time to collect the groups from all coordinators. */
+/**
+ * Caches the latest list of groups, because the node needs much processor time to collect the groups from all
+ * coordinators.
+ */
 class LatestGroupList {
   readonly #clock: Clock;
   #latest: { readonly key: string; readonly createdAtMs: number; readonly groups: GroupList } | undefined;

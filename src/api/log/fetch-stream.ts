@@ -140,8 +140,8 @@ class FetchStream implements StreamHandlers, OpenStream {
     if (this.#isClosed) return;
     const partition = { topicId: request.topicId, partition: request.partition };
     this.#end(this.#subscriptions.get(nameOf(partition)));
-    // A failed subscription counts towards the limit until its error is sent. The reason is that the unsent error also
-    // uses memory.
+    // A failed subscription counts towards the limit until its error is sent, because the unsent error also uses
+    // memory.
     if (this.#subscriptions.size + this.#replies.length >= subscriptionsMax) return this.refuse(tooManySubscriptions);
     const subscription: Subscription = { request, partition, from: request.from, pending: undefined, isOver: false };
     this.#subscriptions.set(nameOf(partition), subscription);

@@ -172,8 +172,8 @@ export class LeaderClient {
       const { action } = errorCodes[reply.problem.error];
       isUncertain ||= action === 'resolve-outcome';
       const isLate = clock.monotonicMs() + retryMs >= deadlineMs || context.cancelled.aborted || nodes.isClosed;
-      // If any attempt may have written the records, the client must get an unknown outcome. The error of the last
-      // attempt could wrongly suggest that nothing was written.
+      // If any attempt may have written the records, the error must tell the client that the outcome is unknown. The
+      // error of the last attempt could wrongly suggest that nothing was written.
       if (isLate || !retriedActions.has(action)) return isUncertain ? refused(outcomeUnknown(reply.problem)) : reply;
       await delay(clock, retryMs);
     }

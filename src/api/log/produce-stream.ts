@@ -18,8 +18,8 @@ const requestsWaitingMax = 4096;
 /**
  * The node normally gives back the flow-control credit as soon as a request arrives. The client can then send its next
  * request without waiting for the response. If the total size of the unanswered requests exceeds this limit, the node
- * keeps the credit until it has sent responses. The client library never has to wait for credit, because it has fewer
- * bytes in flight than this limit plus the flow-control window.
+ * keeps the credit until it has sent responses. The client library never has to wait for credit, because its bytes in
+ * flight stay below the sum of this limit and the flow-control window.
  */
 export const aheadBytesMax = 2 * 1024 * 1024;
 

@@ -1,8 +1,8 @@
 /**
  * Quotas of users. Each node enforces them separately. If a user writes or reads too many bytes per second, the node
  * delays the responses. A client has a limited number of bytes in flight, so a delayed response also slows down the
- * next requests of this client. However, a client can avoid the delay, for example by cancelling its calls. So if a
- * user is far above its quota, the node stops writing or reading records for this user. If a call exceeds the quota for
+ * next requests of this client. However, a client can avoid the delay, for example by cancelling its calls. The node
+ * therefore stops writing or reading records for a user that is far above its quota. If a call exceeds the quota for
  * requests or connections, the node rejects the call.
  */
 import { RateLimits } from '../../base/rate-limits.ts';
@@ -32,7 +32,10 @@ export interface TransferQuotas {
    * node must not write or read records for this user.
    */
   findProblem(requester: Requester, image: Quotas, direction: TransferDirection): ApiProblem | undefined;
-  /** The promise resolves when the node may send the response. Returns undefined if the response needs no delay. */
+  /**
+   * Counts the bytes towards the quota. The promise resolves when the node may send the response. Returns undefined if
+   * the response needs no delay.
+   */
   charge(requester: Requester, image: Quotas, transfer: Transfer): Promise<void> | undefined;
 }
 
@@ -47,7 +50,7 @@ const delayMsMax = 10_000;
 export class UserQuotas implements TransferQuotas {
   readonly #clock: Clock;
   readonly #limits = new RateLimits();
-  /** Number of open calls on each connection of each user. The inner keys have the form `address:port`. */
+  /** Number of open calls, by user and then by connection (`address:port`). */
   readonly #connections = new Map<string, Map<string, number>>();
 
   constructor(clock: Clock) {

@@ -176,9 +176,9 @@ export function producedBytes(partitions: readonly Pick<ProduceRequest['partitio
 }
 
 /**
- * After these errors, the broker tries to write the batch again. If the previous transaction of a producer is still
- * being completed, the partition rejects the first batch of the next transaction. This leaves a gap in the sequence
- * numbers, so the partition also rejects the following batches.
+ * After these errors, the broker tries to write the batch again, because both can be temporary. If the previous
+ * transaction of a producer is still being completed, the partition rejects the first batch of the next transaction.
+ * This leaves a gap in the sequence numbers, so the partition also rejects the following batches.
  */
 const waitTypes: ReadonlySet<string> = new Set(['transaction-ending', 'out-of-order-sequence']);
 const waitsMax = 5;
@@ -255,9 +255,9 @@ interface BatchToWrite extends Pick<ProduceRequest, 'transactionalId'> {
 }
 
 /**
- * The ACLs contain transactional ids, but a partition knows only producer ids. Without a check by the coordinator, a
- * client could write into another user's open transaction. The client would only have to send its own transactional id
- * together with that user's producer id.
+ * Returns true if the coordinator must confirm that the transactional id owns the producer id. The ACLs cover only
+ * transactional ids, and a partition knows only producer ids. Without this check, a client could send another user's
+ * producer id and write into that user's open transaction.
  */
 function needsOwnerCheck(
   { host, context }: LogCall,
@@ -358,9 +358,9 @@ function prepareBatch(
     return { error: 'invalid-request', message: `the transactional id is longer than ${lengthMax} characters` };
   const allowed = isTransactional ? checkTransactionalId(context, image, transactionalId) : ok(undefined);
   if (!allowed.ok) return allowed.problem;
-  // The metadata of this broker may lack the latest producer ids, so only a much higher id is rejected. In a new
-  // cluster, the first producer id is the current time in milliseconds. So if the metadata contains no ids yet, the
-  // function compares the id with the current time.
+  // The metadata of this broker may lack the latest producer ids, so only a much higher id counts as never assigned. In
+  // a new cluster, the first producer id is the current time in milliseconds. So if the metadata contains no ids yet,
+  // the function compares the id with the current time.
   const assignedBelow = image.nextProducerId === 0 ? nowMs : image.nextProducerId;
   if (id >= assignedBelow + producerIdsAheadMax)
     return { error: 'unknown-producer', message: `producer id ${id} was never assigned; call InitProducer` };
@@ -388,8 +388,8 @@ function findKeyProblem(header: BatchHeader, decompression: { remainingBytes: nu
   const bytesMax = decompressedBytesMax(header.sizeBytes);
   if (remainingBytes <= 0) return tooManyDecompressedBytes;
   const freeBytes = Math.min(remainingBytes, bytesMax);
-  // The check computes the offsets of the records, and the client can send any base offset. The leader overwrites both
-  // fields later, and the checksum does not cover them.
+  // The client can send any base offset, but `checkKeyedRecords` computes record offsets from it. Resetting these two
+  // fields is safe: the leader overwrites them later, and the checksum does not cover them.
   header.assign({ baseOffset: offset(0), leaderEpoch: leaderEpoch(0) });
   const keyed = checkKeyedRecords(header, { freeBytes, ratioMax: 1, bytesMax: freeBytes });
   // If a batch is invalid, the number of its decompressed bytes is unknown. The function assumes that the batch has

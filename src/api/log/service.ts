@@ -137,8 +137,8 @@ async function fetchWhenReady(call: LogCall, request: FetchRequest): Promise<Par
   const waitMs = Math.min(request.maxWaitMs, waitMsMax);
   const missingBytes = Math.max(1, request.bytesMin) - fetchedBytes(first);
   const hasProblem = first.some(({ problem }) => problem !== undefined);
-  // If the search for aborted transactions has reached its limit, the fetch returns without waiting. The next fetch of
-  // the client continues the search.
+  // If the search for aborted transactions has reached its limit, the fetch returns without waiting. The client's next
+  // fetch continues the search.
   const isDone = missingBytes <= 0 || first.length === 0 || hasProblem || searchLimit.remainingBytes <= 0;
   if (isDone || waitMs <= 0 || isCancelled()) return first;
   const deadlineMs = Math.min(clock.monotonicMs() + waitMs, context.deadlineAtMs ?? Infinity);

@@ -17,15 +17,15 @@ const configName = 'auto.create.topics.enable';
 const cluster = { scope: 'cluster' } as const;
 
 /**
- * Returns true if the node creates missing topics. `nodeSetting` is the value of `topics.create_on_first_use`. This old
- * setting applies only if the config `auto.create.topics.enable` is not set.
+ * Returns true if the node creates missing topics. `nodeSetting` is the value of `topics.create_on_first_use`. That
+ * node setting is old, and applies only if the config `auto.create.topics.enable` is not set.
  */
 export function createsTopics(image: MetadataImage, nodeSetting: boolean | undefined): boolean {
   if (nodeSetting !== undefined && !configsSetOn(image, cluster).has(configName)) return nodeSetting;
   return configValue(image, cluster, configName) === 'true';
 }
 
-/** Returns metadata that contains all requested topics. */
+/** Creates the topics in `names` that do not exist yet. Returns metadata that contains all these topics. */
 export async function createMissingTopics(
   metadata: MetadataClient,
   context: RequestContext,
@@ -89,8 +89,8 @@ interface NamedTopicOptions {
 }
 
 /**
- * Returns the latest metadata of the quorum. If the quorum does not respond, the function returns the metadata of this
- * node, so that clients can still write and read records.
+ * Returns the latest metadata of the quorum. If the quorum does not respond, the function returns this node's copy of
+ * the metadata, so that clients can still write and read records.
  */
 export async function readLatestMetadata(
   { metadata, clock }: Pick<NamedTopicOptions, 'metadata' | 'clock'>,

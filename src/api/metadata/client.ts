@@ -56,7 +56,10 @@ function findScopeProblem(image: MetadataImage, command: MetadataCommand): ApiPr
 
 const configsLengthMax = 1024 * 1024;
 
-/** A command above the message size would end the stream that all commands of this node share. */
+/**
+ * Rejects a command whose configs are too large. All commands of this node share one stream, and a message that is too
+ * large would end that stream.
+ */
 function findSizeProblem(command: MetadataCommand): ApiProblem | undefined {
   const configs = 'configs' in command ? command.configs : [];
   const length = configs.reduce((sum, { name, value = '' }) => sum + name.length + value.length, 0);
@@ -77,11 +80,11 @@ interface MetadataClientOptions {
 interface MetadataChangeRequest {
   readonly command: MetadataCommand;
   /**
-   * If the client sent no request id, the node creates one. If several requests have the same request id, the
-   * controller executes only one of them.
+   * If several requests have the same request id, the controller executes only one of them. If the client sent no id,
+   * the node creates an id.
    */
   readonly requestId: string | undefined;
-  /** Names of the fields in the request of the client, for error messages. */
+  /** Names of the fields in the client's request, for error messages. */
   readonly paths: FieldPaths;
   /** If true, the command may create or change an internal topic. The node never sets this field for a client. */
   readonly isInternal?: boolean;
@@ -94,7 +97,7 @@ interface MetadataChangeResult<Answer extends MetadataAnswer> {
 
 interface RevisionWait {
   readonly waitMs: number;
-  /** The wait calls this function every `earlyEndCheckMs`, and ends if the result is true. */
+  /** Called every `earlyEndCheckMs`. If this function returns true, the wait ends. */
   readonly endsEarly: () => boolean;
 }
 
@@ -113,7 +116,7 @@ export class MetadataClient {
 
   /**
    * Returns the metadata, with only the topics that the client can describe. The metadata is never older than the
-   * revision in the request of the client.
+   * revision that the client has requested.
    */
   async read(
     {
@@ -126,8 +129,8 @@ export class MetadataClient {
     const quorum = this.find();
     if (!quorum.ok) return quorum;
     let wanted = logIndex(metadataRevision ?? 0);
-    // A user must not wait for a future revision. The call would continue when an administrator makes the next change,
-    // and this change can be the revocation of the user.
+    // A user must not wait for a future revision. The next metadata change could revoke the user, and the waiting call
+    // would then still continue.
     const isUserAhead = identity?.type === 'client' && wanted > quorum.value.image.revision;
     if (consistency === 'linearizable' || isUserAhead) {
       const current = await quorum.value.currentRevision(replyWaitMs(deadlineAtMs, this.#clock));
@@ -140,7 +143,7 @@ export class MetadataClient {
     return image.ok ? ok(visibleTo(identity, image.value)) : refused(revisionProblem(image.problem, wanted));
   }
 
-  /** Waits at most `waitMs` until the metadata of this node has reached the revision. */
+  /** Waits at most `waitMs` until this node's copy of the metadata has reached the revision. */
   async waitForRevision(
     { deadlineAtMs }: Pick<RequestContext, 'deadlineAtMs'>,
     revision: LogIndex,
@@ -169,7 +172,8 @@ export class MetadataClient {
     const isUser = context.identity?.type === 'client';
     const known = isUser ? await this.read(context, 'linearizable') : ok(quorum.value.image);
     if (!known.ok) return known;
-    // A revocation closes the connection, but a Kafka request with many changes would continue.
+    // Revoking a user closes the user's connection. Without this check, a Kafka request with many changes would still
+    // make its remaining changes.
     if (isUser && context.cancelled.aborted) return refused(callEnded);
     const image = known.value;
     const allowed = checkCommand(context, image, command);

@@ -40,8 +40,8 @@ function accessesOf(image: MetadataImage, command: MetadataCommand): readonly Ac
       const changesPartitions = partitionCount !== undefined || replicationFactor !== undefined;
       if (changesPartitions || operations.length === 0) operations.push('alter');
       const accesses = operations.map((operation) => topicAccess(image, topic, operation));
-      // A change of an internal topic also needs the permission on the cluster. For example, a shorter retention could
-      // delete the groups or the transactions of all users.
+      // A change of an internal topic needs the same permission on both the topic and the cluster. For example, a
+      // shorter retention could delete the groups or the transactions of all users.
       return accesses.some(({ name }) => isInternalTopic(name))
         ? [...accesses, ...operations.map(clusterAccess)]
         : accesses;

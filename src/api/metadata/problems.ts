@@ -153,8 +153,8 @@ function configProblem(problem: ConfigRefusal, paths: FieldPaths): ApiProblem {
 }
 
 /**
- * Returns an error if the feature `metadata` has a lower level than `level`. The parameter `what` names the method,
- * field or change that needs this level.
+ * Returns an error if the feature `metadata` is below `level`. The parameter `what` names the method, field or change
+ * that needs this level.
  */
 export function findLevelProblem(image: MetadataImage, level: number, what: string): ApiProblem | undefined {
   const checked = checkMetadataLevel(image, level);
@@ -313,8 +313,8 @@ export function requestIdReused(requestId: string): ApiProblem {
 }
 
 /**
- * The parameter `why` must not contain the field name, because the command line shows the same message, but has a
- * different name for this field.
+ * Returns an error about one request field. `why` must not contain the field name, because the command line shows this
+ * message and uses another name for the field.
  */
 export function atField(error: ApiProblem['error'], field: string, why: string): ApiProblem {
   return { error, message: why, metadata: { field }, violations: [{ field, description: why }] };

@@ -31,7 +31,10 @@ import { unaryMethod } from '../server/methods.ts';
 
 export const topicServiceName = 'odradek.v1.TopicService';
 
-/** Maximum size of a request. The limit is large enough for all replica assignments of the largest allowed topic. */
+/**
+ * Maximum size of a request. The limit is large enough to list the replicas of every partition of the largest allowed
+ * topic.
+ */
 const requestBytesMax = 1024 * 1024;
 
 export const updatePaths: FieldPaths = {

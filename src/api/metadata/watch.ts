@@ -101,8 +101,8 @@ class MetadataWatch implements ResponseSender {
   readonly #brokers = new Set<BrokerId>();
   readonly #topics = new Set<TopicId>();
   /**
-   * The position of the watch while it sends all metadata. The field is undefined while the watch sends only changes.
-   * `next` is the first topic of the next message.
+   * Progress of the watch while it sends all metadata: the next message begins with the topic `next`. Undefined while
+   * the watch sends only changes.
    */
   #whole: { next: TopicId | undefined; isBegun: boolean } | undefined;
   #isUpToDate = false;
@@ -162,7 +162,10 @@ class MetadataWatch implements ResponseSender {
     this.#isUpToDate = false;
   }
 
-  /** If a topic changes after it was sent, the watch sends it again. */
+  /**
+   * Returns the next message while the watch sends all metadata. If a topic changes after it was sent, the watch sends
+   * it again.
+   */
   #nextOfAll(image: MetadataImage, whole: { next: TopicId | undefined; isBegun: boolean }): Partial<MetadataChange> {
     const isRestart = !whole.isBegun;
     const topics: TopicLocation[] = [];
@@ -238,7 +241,7 @@ export class MetadataWatches {
   async #begin(watch: MetadataWatch): Promise<void> {
     const { call } = watch;
     const { fromRevision } = call.request;
-    // If the client already knows a newer revision than this node, the node first waits for this revision.
+    // If the client has a newer revision than this node, the node first waits until it reaches the client's revision.
     const image = await this.#metadata.read({ ...call.context, metadataRevision: fromRevision }, 'local');
     if (!image.ok) return call.refuse(image.problem);
     const quorum = this.#metadata.find();

@@ -1,7 +1,7 @@
 /**
  * RecordService/Publish: combines records into batches and sends the batches to the leaders of their partitions. A
- * partition remembers a limited number of producers. To use few producer ids, all clients of a user on this node share
- * one id per partition.
+ * partition remembers a limited number of producers. This node therefore uses only one producer id for each pair of
+ * user and partition.
  */
 import { assert } from '../../base/assert.ts';
 import type { ErrorName } from '../../base/errors.ts';
@@ -50,7 +50,7 @@ interface PublishQueue {
 
 const queuesMax = 1000;
 const waitingMax = 1000;
-/** Highest sequence number of a producer id. After this number, the queue uses a new producer id. */
+/** Highest sequence number that a producer can use. After this number, the queue uses a new producer id. */
 const sequenceMax = 2 ** 31 - 1;
 
 export class PublishQueues {
@@ -101,11 +101,11 @@ export class PublishQueues {
   }
 
   async #send(queue: PublishQueue, batch: BatchToPublish): Promise<Result<Offset, ApiProblem>> {
-    // A batch can wait in the queue for a long time. Meanwhile, a revocation of its user can end the call.
+    // A batch can wait in the queue for a long time. Meanwhile, the call can end because the user was revoked.
     if (batch.context.cancelled.aborted) return refused(callEnded);
     const published = await this.#sendOnce(queue, batch);
-    // After an error from `producerErrors`, the log does not contain the batch. The node can send it again with a new
-    // producer id.
+    // After an error from `producerErrors`, the log does not contain the batch. The node can send the batch again with
+    // a new producer id.
     queue.isRejected = !published.ok && producerErrors.has(published.problem.error);
     return queue.isRejected ? this.#sendOnce(queue, batch) : published;
   }
@@ -169,8 +169,8 @@ export async function publishRecords(
   const found = await findNamedTopic(options, context, { name: request.topic, createMissing: true });
   if (!found.ok) return found;
   const { topic, image } = found.value;
-  // The node checks the permission before it sends a batch. The leader would also reject the batch, but after that
-  // error the queue of the partition would need a new producer id.
+  // The node checks the permission before it queues a batch. The produce call checks the permission too, but after a
+  // failed produce call the queue needs a new producer id.
   const problem = findTopicProblem(context, image, { operation: 'write', topicId: topic.topicId });
   if (problem !== undefined) return refused(problem);
   const { partition } = request;

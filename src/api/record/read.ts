@@ -1,6 +1,7 @@
 /**
  * RecordService/Read: reads records from one partition at a time, and sends them as fast as the client can receive
- * them. With `follow`, the call waits at the end of each partition without keeping records in memory.
+ * them. With `follow`, the call waits for new records at the end of each partition. It keeps no records in memory while
+ * it waits.
  */
 import { offset, type Offset } from '../../base/positions.ts';
 import { ok, refused, type Result } from '../../base/result.ts';
@@ -177,7 +178,7 @@ class RecordStream implements ResponseSender, OpenStream {
   #rangesOpen = 0;
   #pending: PendingBatches | undefined;
   #recordsLeft: number;
-  /** True while an asynchronous operation runs. The operation calls `onRoom` when it ends. */
+  /** True while an asynchronous operation runs. When the operation ends, it calls `onRoom`. */
   #isBusy = true;
 
   constructor(options: RecordServiceContext, query: RecordQuery, call: StreamedCall<unknown>) {
@@ -254,7 +255,7 @@ class RecordStream implements ResponseSender, OpenStream {
     return { searchedOffsets: searched - this.#firstOffsets, totalOffsets: total - this.#firstOffsets };
   }
 
-  /** Calls take turns, because searches and decompression use much processor time. */
+  /** Concurrent RPCs take turns, because searches and decompression use much processor time. */
   #sendInTurn(pending: PendingBatches): void {
     const { context, onFault } = this.#call;
     const { limiter, matches } = this.#query;
@@ -300,7 +301,10 @@ class RecordStream implements ResponseSender, OpenStream {
       .catch(this.#call.onFault);
   }
 
-  /** Waits for new records without keeping them, so that a waiting partition needs little memory. */
+  /**
+   * Waits until the partition has new records. The method discards the fetched records, so that the wait needs little
+   * memory.
+   */
   #wait(range: PartitionReadRange): void {
     this.#fetch(range, followWaitMs, 1)
       .then((read) => {

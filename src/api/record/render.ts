@@ -126,7 +126,7 @@ function findJson(text: string): { readonly json: JsonValue } | string {
   try {
     return checkJson(text, JSON.parse(text) as JsonValue);
   } catch (error) {
-    // A string of many megabytes overflows the stack of a regular expression.
+    // A regular expression overflows the stack (RangeError) if the JSON contains a string of many megabytes.
     return error instanceof RangeError ? 'the value is JSON with a string that is too long' : 'the value is not JSON';
   }
 }
@@ -185,9 +185,8 @@ export interface PartitionReadRange {
 const pageBytes = 64 * 1024;
 const mebibyte = 1024 * 1024;
 /**
- * Maximum decompressed size of a batch. The limit is higher than the maximum batch size of a topic, which applies to
- * the compressed batch. It is lower than the limit of the client library, because a long decompression would block the
- * event loop of the node.
+ * Maximum decompressed size of a batch. This limit is higher than a topic's maximum batch size, which counts compressed
+ * bytes. The client library allows more, but here a long decompression would block the event loop of the node.
  */
 const decompression: DecompressionLimits = { freeBytes: 12 * mebibyte, ratioMax: 1, bytesMax: 12 * mebibyte };
 const decompressedBytesMax = mebibyte;

@@ -7,7 +7,7 @@ import { RateLimits } from '../../base/rate-limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 
 /**
- * Number of wrong passwords that an address can send without waiting. After that, the address can send one wrong
+ * Number of wrong passwords that a client address can send without waiting. After that, the address can send one wrong
  * password every `guessMs`.
  */
 const guessesMax = 30;

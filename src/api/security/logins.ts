@@ -36,12 +36,12 @@ const rememberedMax = 10_000;
 const checkMs = 1000;
 /**
  * Limits for the memory of messages that arrive before the node has checked the password. `connectionBytesMax` is the
- * limit for each client network.
+ * limit for all clients of one network together.
  */
 const earlyMessageLimits = { connectionBytesMax: 16 * 1024 * 1024, listenerBytesMax: 64 * 1024 * 1024 };
 /**
- * Memory that a stored message needs in addition to its bytes. Flow control does not limit empty messages. Because of
- * this overhead, they count towards the memory limit.
+ * Memory that a stored message needs in addition to its bytes. This overhead makes empty messages count towards the
+ * memory limit. Flow control does not limit them.
  */
 const messageOverheadBytes = 512;
 

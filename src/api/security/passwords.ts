@@ -49,15 +49,17 @@ interface CheckedLogin {
 }
 
 const rememberedMax = 10_000;
-/** Maximum number of logins that can wait for a password check: of one network (`networkOf`), and of all networks. */
+/** Maximum number of logins that can wait for a password check: per client network (`networkOf`), and in total. */
 const waitingMax = 100;
 const totalWaitingMax = 2000;
 /**
- * While half of `totalWaitingMax` is used, each network can have only this many waiting logins. A few networks therefore
+ * The lower limit per network that applies while at least half of `totalWaitingMax` is used. A few networks therefore
  * cannot block all others.
  */
 const crowdedWaitingMax = 2;
-/** `SetPassword` accepts 256 characters, but an imported hash can belong to a longer password. */
+/**
+ * Higher than the 256 characters that `SetPassword` accepts, because an imported hash can belong to a longer password.
+ */
 const passwordLengthMax = 1024;
 const secretBytes = 32;
 
@@ -241,7 +243,7 @@ export class Passwords {
     return Buffer.from(this.#options.functions.authenticate('sha256', this.#secret, text)).toString('base64');
   }
 
-  /** Clients from different networks take turns. */
+  /** Queues a password check and runs it. Clients from different networks take turns. */
   async #inTurn<Value>(network: string, check: () => Promise<Value>): Promise<Value> {
     this.#waiting.take(network, 1);
     this.#totalWaiting += 1;

@@ -53,8 +53,8 @@ export async function matchesPassword(
 
 /**
  * Name of a user without a password. The metadata contains a random credential for this user. For a login with an
- * unknown user name, every node calculates the same salt from this credential. A real user has the same salt on all
- * nodes, so different salts would show an attacker that the user does not exist.
+ * unknown user name, every node calculates the same salt from this credential. If the nodes returned different salts,
+ * an attacker would see that the name is unknown, because a real user has only one salt.
  */
 export const saltUser = 'odradek.salts';
 
@@ -118,8 +118,8 @@ export class ScramExchange {
 
   /** Handles the first message of the client. Returns the reply, or undefined if the message is not valid. */
   begin(message: string): string | undefined {
-    // With `actsAs`, a client can act on behalf of another user. The broker does not support this: `actsAs` must not
-    // name a different user.
+    // In SCRAM, `actsAs` (the authzid) lets a client act on behalf of another user. The broker does not support this:
+    // `actsAs` must not name a different user.
     const [, header = '', actsAs = '', bare = ''] = /^([ny],(?:a=([^,]*))?,)(.*)$/.exec(message) ?? [];
     const [, written, nonce] = /^n=([^,]+),r=([!-+\--~]+)(?:,|$)/.exec(bare) ?? [];
     const user = written?.replaceAll('=2C', ',').replaceAll('=3D', '=');

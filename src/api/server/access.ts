@@ -1,7 +1,7 @@
 /**
  * Decides which client can send which request. Administrators can send every request. Clients need an ACL for each
- * topic, group or cluster operation. The ACLs are checked on the node that the client has called. Other nodes trust
- * that node.
+ * topic, group or cluster operation. The ACLs are checked on the node that the client has called. If that node forwards
+ * the request, the other nodes do not check the ACLs again.
  */
 import { describeIdentity, type Identity } from '../../base/identity.ts';
 import type { TopicId } from '../../base/ids.ts';
@@ -220,7 +220,10 @@ export function checkAccess(requester: Requester, image: MetadataImage, access: 
   return refused(deniedProblem(identity, access));
 }
 
-/** Checks whether the client has the permission for all names of a resource, including names that do not exist yet. */
+/**
+ * Checks whether the client has the permission for all resources of one type (such as all topics), including resources
+ * that do not exist yet.
+ */
 export function checkAllNames(
   requester: Requester,
   image: MetadataImage,

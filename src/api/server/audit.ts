@@ -1,5 +1,6 @@
 /**
- * The audit log. It records the changes, logins and rejected requests of authenticated clients.
+ * The audit log. It records the logins of authenticated clients, the changes that they make, and their rejected
+ * requests.
  */
 import { describeIdentity, type Identity } from '../../base/identity.ts';
 import { shortened } from '../../base/status.ts';
@@ -76,7 +77,7 @@ function factsOf({ identity, peer, originalPeer = peer }: Requester) {
   return { user: identity === undefined ? '' : describeIdentity(identity), client: originalPeer };
 }
 
-/** Returns the changed object for the audit log, without passwords and password hashes. */
+/** Describes what the command changes, for the audit log, without passwords and password hashes. */
 function objectOf(command: MetadataCommand): unknown {
   if (command.type === 'update-credentials')
     return [...command.credentials, ...command.removed].map(({ user }) => user).join(', ');

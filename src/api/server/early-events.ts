@@ -1,7 +1,7 @@
 /**
  * Stores the events of a stream until the code that handles them is ready. The flow-control window of the stream limits
- * the size of the stored messages. Empty messages use no credit, so the caller must limit the number of messages
- * itself.
+ * the size of the stored messages. Empty messages use no flow-control credit, so the caller must limit the number of
+ * messages itself.
  */
 import type { Status } from '../../base/status.ts';
 import type { StreamHandlers } from '../../ports/stream.ts';

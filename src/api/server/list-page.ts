@@ -16,7 +16,10 @@ export interface Page<Row> {
 /** Maximum sum of the weights of the rows on a page, so that the page fits into one gRPC message. */
 const pageWeightMax = 20_000;
 
-/** `weigh` returns the weight of a row, for example the number of partitions of a topic. */
+/**
+ * Returns one page of a map whose keys are names. `weigh` returns the weight of a row, for example the number of
+ * partitions of a topic.
+ */
 export function pageOfNames<Value>(
   map: OrderedMap<string, Value>,
   page: PageRequest,

@@ -187,7 +187,7 @@ export class StreamedCall<Request> {
 }
 
 export interface ResponseSender {
-  /** Called at the start, and when the client can receive more responses. */
+  /** Called when the RPC starts, and whenever the client can receive more responses. */
   onRoom(): void;
   /** Called once, when the call has ended for any reason. */
   onEnd(): void;

@@ -86,7 +86,10 @@ const stopping = statusOf('unavailable', 'this node is stopping; call another no
 
 const errorsByReason = new Map(Object.keys(errorCodes).map((name) => [reasonOf(name as ErrorName), name as ErrorName]));
 
-/** If the status has no Odradek error code, the called node may have processed the request. */
+/**
+ * Converts a gRPC status to an API error. If the status has no Odradek error code, the called node may have processed
+ * the request.
+ */
 function problemOfStatus({ message, details }: Status, endpoint: string, isWrite: boolean): ApiProblem {
   const decoded = details === undefined ? undefined : decodeErrorDetails(details);
   const error = decoded?.ok === true ? errorsByReason.get(decoded.value.reason) : undefined;

@@ -26,7 +26,7 @@ const hiddenPackages = 'odradek.internal';
 class DescriptorIndex {
   readonly #byName = new Map<string, DescriptorFile>();
   readonly #bySymbol = new Map<string, DescriptorFile>();
-  /** The keys are the name of the extended message and the field number. */
+  /** The outer key is the name of the extended message. The inner key is the field number. */
   readonly #extensions = new Map<string, Map<number, DescriptorFile>>();
 
   constructor(descriptorSet: Uint8Array) {

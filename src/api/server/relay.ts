@@ -1,7 +1,7 @@
 /**
  * Forwards a call to a node that can handle it. Messages are relayed one by one, in both directions. The sender gets
- * its credit back only when the receiver has accepted a message. A relay therefore stores at most one flow control
- * window in each direction.
+ * its flow-control credit back only when the receiver has accepted a message. A relay therefore stores at most one flow
+ * control window in each direction.
  */
 import { ok, type Result } from '../../base/result.ts';
 import type { Status } from '../../base/status.ts';
@@ -21,7 +21,7 @@ import type { AdmittedCall, Method } from './services.ts';
 
 type Receiver = Pick<AcceptedStream, 'creditBytes' | 'send'>;
 
-/** Forwards the messages of one direction. `release` returns credit to the sender. */
+/** Forwards the messages of one direction. `release` returns flow-control credit to the sender. */
 class MessageRelay {
   readonly #waiting: Uint8Array[] = [];
   readonly #to: () => Receiver;
@@ -79,7 +79,7 @@ function onlyOnce(accept: (ownedMessage: Uint8Array) => void, refuse: () => void
 /**
  * Implements a method by forwarding each call to another node. `find` returns the connection to a node that can handle
  * the call. `findImage` returns the metadata with the ACLs. The forwarded method must have exactly one request message.
- * If more were allowed, a client could send any number of empty messages, because they use no credit.
+ * Otherwise, a client could send any number of empty messages, because flow control does not limit them.
  */
 export function relayMethod(
   find: () => Result<Channel, ApiProblem>,

@@ -15,7 +15,7 @@ export interface RequestContext {
   /** The verified identity of the client; undefined if the listener has no TLS. */
   readonly identity: Identity | undefined;
   readonly audit?: AuditLog | undefined;
-  /** The name that the client has sent for itself; empty if it sent no name. */
+  /** The client id, which the client chooses itself; empty if the client sent no id. */
   readonly clientId: string;
   readonly listener: string;
   readonly rack: string | undefined;
@@ -94,8 +94,8 @@ export function hostOfCaller({ peer, originalPeer }: Pick<RequestContext, 'peer'
 }
 
 /**
- * Returns the headers that describe the client of a forwarded request. The function converts the values to printable
- * ASCII. Kafka clients and HTTP clients can send any text, but gRPC headers allow no other characters.
+ * Returns the headers that describe the client of a forwarded request. Kafka clients and HTTP clients can send any
+ * text, but gRPC headers allow only printable ASCII, so the function converts the values.
  */
 export function forwardedHeaders({
   clientId,

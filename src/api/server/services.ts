@@ -152,8 +152,8 @@ export class Cancellation {
 /** One sixteenth of the call limit is reserved for health checks and for other nodes. */
 const reservedPart = 16;
 /**
- * One connection can use one sixteenth of the free capacity (the call limit minus the open calls). Its share is never
- * less than `callsPerConnectionMin` calls.
+ * One connection can use one sixteenth of the free capacity (the call limit minus the open calls). The limit of a
+ * connection is never less than `callsPerConnectionMin` calls.
  */
 const connectionPart = 16;
 const callsPerConnectionMin = 8;

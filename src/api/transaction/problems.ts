@@ -1,5 +1,5 @@
 /**
- * Errors of the coordinators of transactional ids.
+ * Errors for requests that a transaction coordinator refused.
  */
 import { assertUnreachable } from '../../base/assert.ts';
 import { quoted } from '../../base/status.ts';

@@ -1,7 +1,6 @@
 /**
- * Serves `odradek.v1.TransactionService`: lists, describes and aborts transactions. The coordinators of the
- * transactional ids handle the requests. `transact.ts` handles the method `Transact`, which runs a whole transaction in
- * one request.
+ * Serves `odradek.v1.TransactionService`: lists, describes and aborts transactions. The transaction coordinators handle
+ * the requests. `transact.ts` handles the method `Transact`, which runs a whole transaction in one request.
  */
 import type { TopicId } from '../../base/ids.ts';
 import { ok, refused, type Result } from '../../base/result.ts';

@@ -148,8 +148,8 @@ async function runTransaction(
     ...producer,
   });
   if (ended.type === 'done') {
-    // The node waits until all partitions know the outcome, and only then returns. After the call, this transaction
-    // therefore no longer blocks consumers.
+    // Wait until all partitions know the outcome, so that this transaction no longer blocks consumers when the client
+    // gets the response.
     await call.host.transactions.waitUntilApplied(transactionalId);
     return problem === undefined ? ok(undefined) : refused(abortedProblem(problem));
   }
@@ -223,8 +223,7 @@ async function begin(
   { host: { image, transactions, producerIds } }: LogCall,
   { transactionalId, requestNumber, partitions, offsets, deadlineMs }: TransactionToBegin,
 ): Promise<Result<Extract<TransactionAnswer, { type: 'begun' }>, ApiProblem>> {
-  // The coordinator keeps these objects in memory, so the code copies only the topic ids and partition numbers, without
-  // the batches.
+  // The coordinator keeps `places` in memory, so `places` must not contain the batches.
   const places = partitions.map(({ topicId, partition }) => ({ topicId, partition }));
   const groups = [...new Set(offsets.map(({ group }) => group))];
   const coordinator = findTransactionCoordinator(image, transactionalId)?.key.partition;
@@ -250,7 +249,10 @@ async function begin(
   }
 }
 
-/** Each attempt writes the same sequence numbers, so the partition can detect duplicates. */
+/**
+ * Writes the batches of one partition. Each attempt uses the same sequence numbers, so the partition can detect
+ * duplicates.
+ */
 async function writeBatches(
   { options: { leaders }, call: { context }, producer, deadlineMs }: RunningTransaction,
   transactionalId: string,

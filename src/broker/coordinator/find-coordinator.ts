@@ -30,12 +30,12 @@ export function findGroupsTopic(image: MetadataImage): TopicImage | undefined {
   return findTopicByName(image, groupsTopic);
 }
 
-/** Returns undefined if the internal topic does not exist yet. */
+/** Returns the partition that stores the group, or undefined if the internal topic does not exist yet. */
 export function findCoordinatorPartition(image: MetadataImage, groupId: GroupId): CoordinatorPartition | undefined {
   return findByKey(findGroupsTopic(image), groupId);
 }
 
-/** Returns undefined if the internal topic does not exist yet. */
+/** Returns the partition that stores the transactional id, or undefined if the internal topic does not exist yet. */
 export function findTransactionCoordinator(
   image: MetadataImage,
   transactionalId: string,

@@ -147,7 +147,7 @@ const groupEvents: Omit<CoordinatorEvents<GroupCommand, CoordinatorEvent>, 'tick
   lostLeadership: (moment) => ({ type: 'lost-leadership', ...moment }),
 };
 
-/** Identifies the offsets of a group in an open transaction. */
+/** Identifies an open transaction that contains offsets for a group. */
 export interface PendingOffsets {
   readonly groupId: GroupId;
   readonly producerId: ProducerId;
@@ -287,8 +287,8 @@ export class GroupCoordinatorService implements GroupCoordinators {
     const logEndHistory = this.#logEndHistoryOf(key);
     const seenMs = (position: ReplicaPosition): number => logEndHistory.reachedAtMs(position) ?? clock.monotonicMs();
     const { lease } = found;
-    // The lease (`CoordinatorLease`) is invalid if a later coordinator has written to this log, or if damaged records
-    // follow the lease.
+    // The lease (`CoordinatorLease`) is invalid if a later coordinator has written to this log, or if the log has
+    // damaged records after the lease.
     const isValid =
       lease !== undefined && lease.position.epoch === logPosition.epoch && lease.position.endOffset > damagedEnd;
     const previous =

@@ -123,8 +123,8 @@ export class CoordinatorLog<Entry extends { readonly type: string }> {
   }
 
   /**
-   * Returns undefined if a record is too large for a batch. The limits of the coordinators should prevent such records.
-   * But if a limit is missing, a client could cause such a record, and this must not crash the broker.
+   * Returns undefined if a record is too large for a batch. The coordinators have limits that should prevent such
+   * records. But if a limit is missing, a client request must not be able to crash the broker.
    */
   #batchesOf(entries: readonly Entry[]): Uint8Array[] | undefined {
     const { codec, clock } = this.#options;

@@ -83,7 +83,7 @@ export class CoordinatorShards<Shard extends StartedShard> {
     return this.#shards.get(partition);
   }
 
-  /** Call this method after each change of the metadata. */
+  /** Starts and stops shards to match the partition leaders. Call this method after each change of the metadata. */
   update(topic: TopicImage | undefined): void {
     for (const coordinator of topic === undefined ? [] : coordinatorPartitions(topic)) {
       const { partition } = coordinator.key;

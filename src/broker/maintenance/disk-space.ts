@@ -48,9 +48,9 @@ export interface DiskSpaceState {
 }
 
 /**
- * Decides whether the disk counts as full, and whether the reserve file must exist. A full disk accepts records again
- * only when the free space is 25 % larger than the reserve. Without this margin, the broker could switch rapidly
- * between rejecting and accepting records.
+ * Decides whether the disk counts as full, and whether the reserve file must exist. After the disk was full, the broker
+ * accepts records again only when the free space is 25 % larger than the reserve. Without this margin, the broker could
+ * switch rapidly between rejecting and accepting records.
  */
 export function decideDiskSpace(
   { isFull, hasReserveFile }: DiskSpaceState,
@@ -142,9 +142,9 @@ export class DiskSpaceMonitor {
   }
 
   /**
-   * Returns the delay before the next check. The delay is so short that, at the current write rate, at most half of the
-   * remaining space is used before the next check. Each delay is at most twice as long as the previous delay, because
-   * the write rate can increase suddenly.
+   * Returns the delay before the next check. At the current write rate, the broker uses at most half of the remaining
+   * space during this delay. Each delay is at most twice as long as the previous delay, because the write rate can
+   * increase suddenly.
    */
   #nextCheckMs(remainingBytes: number): number {
     const { clock, appendedBytes, logs } = this.#options;
@@ -198,8 +198,7 @@ const reportAgainMs = 10_000;
 /**
  * Reports the replicas on a full disk to the controller, so that in-sync replicas on other brokers become the leaders.
  * If no other replica is in sync, the broker does not report its replica, and the replica continues to serve reads. If
- * a report is lost, the metadata does not match the disk state. A later call of `report` detects this and repeats the
- * report.
+ * a report is lost, a later call of `report` sees that the metadata is unchanged, and sends the report again.
  */
 export class FullDiskReporter {
   readonly #brokerId: BrokerId;

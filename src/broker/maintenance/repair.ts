@@ -70,7 +70,7 @@ export class LogRepairer {
     return this.#isStopped || this.#options.log.failure !== undefined;
   }
 
-  /** Returns false if the disk returned an error. */
+  /** Reads the whole log to find damage. Returns false if the disk returned an error. */
   async #readAll(): Promise<boolean> {
     const { log } = this.#options;
     const buffer = new ReadBuffer();
@@ -245,7 +245,7 @@ export class ReplicaRepair {
     this.#running = undefined;
   }
 
-  /** Returns false if the partition has only one replica, because a repair copies batches from other replicas. */
+  /** A repair needs another replica, so this method returns false if the partition has only one replica. */
   #canContinue(): boolean {
     const { log, view } = this.#options;
     const isAlone = view.metadata?.replicas.length === 1 && view.failure === undefined;

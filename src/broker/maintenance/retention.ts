@@ -9,8 +9,8 @@ import type { ReplicaDriver } from '../replication/replica-driver.ts';
 import { ignoreLogFault } from '../replication/open-replica.ts';
 
 /**
- * Closes expired segments of all replicas. If this broker leads a partition, the function also proposes a new log start
- * offset, which the leader sends to the followers.
+ * Rolls the active segment of each replica if this segment has expired. If this broker leads a partition, the function
+ * also proposes a new log start offset, which the leader sends to the followers.
  */
 export function applyRetention(drivers: Iterable<ReplicaDriver>, image: MetadataImage, nowMs: number): void {
   for (const driver of drivers) {
@@ -21,7 +21,7 @@ export function applyRetention(drivers: Iterable<ReplicaDriver>, image: Metadata
     assert(active !== undefined, 'a log must have an active segment');
     const rule = { bytesMax, keepFromMs, below: driver.view.highWatermark };
     // Retention never deletes the active segment. Without new writes, an expired segment would stay active forever, so
-    // leaders and followers close it here.
+    // leaders and followers roll it here.
     if (isExpired(active, rule)) driver.log.roll().catch(ignoreLogFault);
     if (!driver.view.isEstablished) continue;
     const start = retentionStart(rule, driver.log);

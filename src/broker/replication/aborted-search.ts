@@ -31,8 +31,8 @@ export const searchReadBytes = 1024 * 1024;
  */
 const scansMax = 16;
 /**
- * An unfinished scan counts as abandoned if this many searches in a row have not used it. The scan of another consumer
- * can then replace it.
+ * An unfinished scan counts as abandoned if this many searches in a row have not used it. A new scan for another
+ * consumer can then replace the abandoned scan.
  */
 const abandonedAfter = 100;
 
@@ -48,9 +48,9 @@ interface Scan {
 }
 
 /**
- * A search finds the transactions in the requested range, and reads the log until all of them have ended. Consumers
- * read a log in order, so each search continues the previous search of the same consumer. The broker therefore reads
- * the records of a long transaction only once for each consumer.
+ * A search finds the transactions in the requested range, and reads the log until it has found the marker of each
+ * transaction. Consumers read a log in order, so each search continues the previous search of the same consumer. The
+ * broker therefore reads the records of a long transaction only once for each consumer.
  */
 export class AbortedSearch {
   readonly #log: ReadableLog;
@@ -162,7 +162,7 @@ function replay(transactions: PartitionTransactions, batches: Uint8Array, highWa
     if (marker !== undefined) transactions.end(producer, marker, baseOffset);
     else if (isTransactional) transactions.begin(producer, baseOffset);
   }
-  // The table lists each ended transaction until its marker is committed. This call removes the transactions with
-  // committed markers, so that the table does not grow with the log.
+  // `transactions` lists each ended transaction until its marker is committed. This call removes the transactions with
+  // committed markers, so that this list does not grow with the log.
   transactions.onHighWatermark(highWatermark);
 }

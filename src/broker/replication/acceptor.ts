@@ -266,8 +266,8 @@ export class ReplicaAcceptor {
   }
 
   #refuse(call: AcceptedCall, why: string): void {
-    // The key contains only the host, so the event log gets one message per host. The port and the error can change
-    // with each attempt of the peer.
+    // The key for `#reportOnce` contains only the peer's host, so the event log gets one message per host. The port and
+    // the error can change with each attempt of the peer.
     const { peer } = call;
     this.#reportOnce(`${peer.slice(0, peer.lastIndexOf(':'))} unreadable`, { peer, why });
     this.#close(call, statusOf('invalid-argument', `invalid replication stream: ${why}`));

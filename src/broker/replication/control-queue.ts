@@ -1,8 +1,8 @@
 /**
  * Sends control messages of replicas to one other broker. If the queue is full, it drops new messages, because replicas
  * repeat lost messages. Sometimes only one of the two brokers notices that a connection was lost. The queue therefore
- * tells the other broker each time a connection is lost. It repeats this report until the report arrives. No other
- * message is sent before this report.
+ * tells the other broker each time a connection is lost. The queue repeats this report until the report arrives. No
+ * other message is sent before this report.
  */
 import { oncePerTurn } from '../../base/once-per-turn.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -65,9 +65,9 @@ export class ControlQueue {
   }
 
   /**
-   * Reports a connection loss after a delay. When the other broker receives the report, it ends all replication
-   * sessions with this broker. `onReported` must end the same sessions on this broker. Without the delay, the replicas
-   * would immediately start new sessions, which would also fail.
+   * Tells the other broker about a lost connection, after a delay. The other broker then ends all replication sessions
+   * with this broker. `onReported` must end the same sessions on this broker. Without the delay, the replicas would
+   * immediately start new sessions, which would also fail.
    */
   reportLossLater(afterMs: number, onReported: () => void): void {
     this.#lossDelay ??= this.#options.clock.callAfterMs(afterMs, () => {
@@ -78,8 +78,8 @@ export class ControlQueue {
   }
 
   /**
-   * Sends the waiting messages. After the loss of a connection, the messages wait until the queue has reported the
-   * loss. If the queue dropped these messages, the replicas would repeat them only after a timeout.
+   * Sends the waiting messages. After the loss of a connection, the messages wait until the queue has told the other
+   * broker about the loss. If the queue dropped these messages, the replicas would repeat them only after a timeout.
    */
   sendPending(): void {
     const { link, codec } = this.#options;

@@ -103,7 +103,7 @@ export class ReplicaLink {
     if (this.#connection !== undefined) this.#connection.hasSentMessages = true;
   }
 
-  /** Sends a message that belongs to no replica. Its loss does not count for `hasLostMessages` of `onLost`. */
+  /** Sends a message that belongs to no replica. Sending it does not set the argument `hasLostMessages` of `onLost`. */
   sendUntracked(ownedParts: OwnedParts): void {
     const connection = this.#connection;
     assert(connection !== undefined && this.hasRoom, 'a message must be sent only when the stream has credit');

@@ -1,6 +1,6 @@
 /**
- * Opens the log of a replica, and determines its state for the partition core: possible losses, damage and the producer
- * state.
+ * Opens the log of a replica, and finds out what the partition core must know: the producer state, and whether records
+ * may be lost or damaged.
  */
 import { FaultError } from '../../base/assert.ts';
 import type { DirectoryId } from '../../base/ids.ts';
@@ -59,8 +59,8 @@ export async function openReplica(
   });
   const isNew = report.wasCreated && knownHighWatermark === 0;
   const hasUnflushedMarker = await unflushedMarkerExists(logOptions.on.disk, logOptions.path);
-  // The marker file exists if the broker acknowledged records before it flushed them.
-  // Earlier releases did not create this file, so the function also checks the current flush setting of the log.
+  // A marker file shows that the broker has acknowledged unflushed records. Earlier releases did not create this file,
+  // so the function also checks the current flush setting of the log.
   const wasFlushed = logOptions.settings?.flush.type === 'each-append' && !hasUnflushedMarker;
   const lostUnflushed = !areUnflushedWritesKept && !isNew && !wasFlushed;
   const opened: OpenedLog = {
@@ -134,7 +134,8 @@ export const logCloseReasons = {
 type LogCloseReason = keyof typeof logCloseReasons;
 
 /**
- * Returns undefined if the contents of the disk are unknown after the failure. In that case, the broker has to stop.
+ * Returns the reason for closing a log after a failure, or undefined if the contents of the disk are now unknown. With
+ * unknown contents, the broker has to stop.
  */
 export function logCloseReason(cause: unknown): LogCloseReason | undefined {
   if (isOutOfSpace(cause)) return 'full';

@@ -1,7 +1,7 @@
 /**
  * The interface between replicas and the transport to other brokers. The transport can lose messages, and the partition
- * core repeats them if necessary. The transport has verified the sender and the registration of each received message,
- * and the checksums of its batches.
+ * core repeats them if necessary. For each received message, the transport has verified the sender, the broker epochs
+ * and the batch checksums.
  */
 import { assert } from '../../base/assert.ts';
 import type { BrokerId, TopicId, TopicIdPartition } from '../../base/ids.ts';
@@ -34,8 +34,8 @@ export interface ReplicaPeers {
   /** The transport drops the message if no connection exists or the queue is full. */
   send(to: BrokerId, key: TopicIdPartition, message: Exclude<PartitionMessage, PushMessage>): void;
   /**
-   * Calls `read` only when the connection can send more bytes, so only a few messages are in memory. The promise
-   * resolves to false if the broker cannot be reached.
+   * Sends the message that `read` returns. Calls `read` only when the connection can send more bytes, so only a few
+   * messages are in memory. The promise resolves to false if the broker cannot be reached.
    */
   push(
     to: BrokerId,
@@ -70,9 +70,9 @@ export class AssignedPartitionNumbers {
   }
 
   /**
-   * Call this method before each frame. If fewer than `partitionsMax` unused numbers remain, the method removes all
-   * assignments. The sender then assigns the numbers again. This must happen between frames, because a number must not
-   * change its partition within a frame.
+   * Call this method before each frame. If fewer than `partitionsMax` unused numbers remain, the method frees all
+   * numbers for reuse. The reset must happen between frames, because a number must refer to the same partition
+   * throughout a frame.
    */
   beginFrame(partitionsMax: number): void {
     assert(

@@ -61,7 +61,8 @@ export class LatestEventQueue {
   }
 
   submit(event: LatestEvent): void {
-    // This check comes first, because `submit` runs for every batch, and the map of pending events is normally empty.
+    // This fast path comes first, because `submit` runs for every batch, and the map of pending events is normally
+    // empty.
     if (this.#pending.size === 0) {
       const submitted = this.#submit(event);
       if (submitted.ok || submitted.problem === 'stopped') return;
@@ -157,7 +158,8 @@ export interface ReplicaDriverOptions extends ReplicaOptions {
 
 const immediately: Schedule = { kind: 'now' };
 /**
- * The leader epoch for reports with the reason `repaired`. The controller accepts any leader epoch in these reports.
+ * The leader epoch that the broker sends in a failure report with the reason `repaired`. The controller accepts any
+ * leader epoch in these reports.
  */
 export const leaderEpochZero = leaderEpoch(0);
 const logLane: Schedule = { kind: 'lane', lane: 'log' };
@@ -230,8 +232,8 @@ export class ReplicaDriver {
 
   static async open(options: ReplicaDriverOptions): Promise<Result<ReplicaDriver, OpenProblem>> {
     const { disk, path, clock, settings, brokerId, brokerEpoch, limits } = options;
-    // The driver does not exist yet while the log opens. The driver misses no call of `onProgress`, because a newly
-    // opened log is already durable.
+    // The driver does not exist yet while the log opens. It misses no call of `onProgress`: a newly opened log is
+    // already durable and has no progress to report.
     const opened: { driver?: ReplicaDriver } = {};
     const replica = await openReplica(options, {
       on: disk,
@@ -279,8 +281,8 @@ export class ReplicaDriver {
   }
 
   /**
-   * The log continues to work if it only failed to remove unused files. The broker removes these files at its next
-   * start.
+   * Handles a fault of the log. If the log only failed to remove unused files, it continues to work. The broker removes
+   * these files at its next start.
    */
   onFault(fault: FaultError): void {
     if (this.log.failure !== undefined) this.logFailed();

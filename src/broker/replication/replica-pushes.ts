@@ -190,7 +190,7 @@ export class ReplicaPushes {
     this.#recentBatches.clear();
   }
 
-  /** The promise `written` settles when the log has written the batches. */
+  /** Caches the batches if this replica is a leader with followers. `written` settles when the log has written them. */
   onAppending(batches: readonly AssignedBatch[], written: Promise<void>): void {
     this.#written = written;
     const { view } = this.#options;
@@ -213,8 +213,8 @@ export class ReplicaPushes {
     if (positions !== undefined) positions.isSuperseded = true;
     this.#positions.delete(to);
     await new Promise<void>((resolve) => clock.callSoon(resolve));
-    // If the batches are neither in the cache nor in the log file, the push waits here for the write. In the queue of
-    // the connection, a waiting push would block other partitions.
+    // If the batches are neither in the cache nor in the log file, the push waits here for the write. If the push
+    // waited in the connection's queue, it would block other partitions.
     if (from >= this.#options.log.position.written && this.#recentBatches.find(effect) === undefined)
       await this.#written;
     const isSent = await peers.push(to, key, lane, async () => {
@@ -279,8 +279,8 @@ export class ReplicaPushes {
     const recent = this.#recentBatches.find(effect);
     const recentEnd = recent?.at(-1)?.nextOffset;
     if (recent !== undefined && recentEnd !== undefined) return pushMessage(effect, recent, recentEnd);
-    // The cache may have dropped the batches while the push was in the queue. They may not be in the log file yet, so
-    // the method waits for the write.
+    // The cache may have dropped the batches while the push was in the queue. If the batches are not in the log file
+    // yet, the method waits for the write.
     if (from >= log.position.written) await this.#written;
     const read = await log.read({ from, bytesMax, check: 'whole' }).catch(onReadFailed);
     if (read === undefined) return undefined;

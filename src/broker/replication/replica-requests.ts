@@ -339,8 +339,8 @@ export class ReplicaRequests implements PartitionHandle {
   }
 
   /**
-   * Finds the record with the latest timestamp in the log. Clients cannot read this record if it is deleted or not
-   * committed yet. In that case, a binary search finds the latest timestamp among the readable records.
+   * Finds the record with the latest timestamp in the log. If that record is deleted or not committed yet, a binary
+   * search finds the latest timestamp among the records that clients can read.
    */
   async #findLatestTime(below: Offset, answer: FoundOffset): Promise<ListOffsetOutcome> {
     let latest: ListOffsetOutcome = { ...answer, offset: undefined };

@@ -5,8 +5,8 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../ports/clock.ts';
 
 /**
- * Estimates the 90th percentile (p90) of the produce latency without catch-up. The estimate changes by at most a few
- * percent per second, so that short delays have no effect.
+ * Estimates the 90th percentile (p90) of the produce latency at times when no replica catches up. The estimate changes
+ * by at most a few percent per second, so that short delays have no effect.
  */
 export class ProduceLatency {
   count = 0;
@@ -129,7 +129,8 @@ const decrease = 0.6;
 /** The rate decreases while more than this share of the produce requests is slow. */
 const slowShareMax = 0.1;
 /**
- * Weight of the latest second in the moving average of slow requests. A single slow second therefore has little effect.
+ * Weight of the latest second in the moving average of slow requests. The average reduces the effect of a single slow
+ * second.
  */
 const lastSecondWeight = 0.4;
 /** If the latest second had few requests, each request has this weight in the moving average of slow requests. */
@@ -137,15 +138,15 @@ const requestWeight = 0.01;
 /** How long the old catch-up rate can still affect the produce latency after the rate has decreased. */
 const settlingMs = 3_000;
 /**
- * When the throttle has measured the catch-up rate for this long, it halves the weight of all measurements so far.
- * Newer measurements therefore count more.
+ * When the measured time reaches this value, the throttle halves the measured time and bytes, so that newer
+ * measurements count more.
  */
 const measuredMsMax = 60_000;
 
 export interface CatchUpThrottleOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly bytesPerSecondMax: () => number;
-  /** Number of bytes that were appended to partitions with replicas that are not in sync. */
+  /** Number of bytes that were appended to partitions that have an out-of-sync replica. */
   readonly appendedBytes: () => number;
   /** Number of bytes that the broker has sent to replicas that catch up. */
   readonly sentBytes: () => number;
@@ -170,7 +171,7 @@ export class CatchUpThrottle {
   #slowShare = 0;
   #hasDecreased = false;
   /**
-   * Amount of catch-up data that the broker has sent, and the time for sending it. The time does not include pauses.
+   * Amount of catch-up data that the broker has sent, and how long the sending took. The time does not include pauses.
    */
   #measured = { bytes: 0, ms: 0 };
 
@@ -228,8 +229,8 @@ export class CatchUpThrottle {
     this.#adjustedAtMs += passedMs;
     this.#appendedPerSecond = (1000 * (now.appended - before.appended)) / passedMs;
     if (passedMs >= 5 * adjustIntervalMs) {
-      // After a pause, the rate restarts at its lowest value, because the previous rate may now be too high and delay
-      // the producers.
+      // After a pause in the catch-up, the rate restarts at its lowest value, because the previous rate may now be too
+      // high and delay the producers.
       this.#share = shareMin;
       this.#slowShare = 0;
       this.#hasDecreased = false;

@@ -215,9 +215,9 @@ export class ReplicaTransport implements ReplicaPeers {
         link,
         rateLimiter: this.#rateLimiters[lane],
         pushesMax: limits.pushesMax,
-        // The followers must learn that this broker has dropped pushes. The transport therefore reports a connection
-        // loss, even if only the queue was full. If the connection still works, the transport sends this report after
-        // `redialMsMax`.
+        // The followers must learn that this broker has dropped pushes. The transport therefore tells the other broker
+        // that the connection was lost, even if the cause was only a full queue. If the connection still works, the
+        // transport sends this report after `redialMsMax`.
         onUnreachable: () =>
           control.reportLossLater(Math.ceil(link.redialInMs) || limits.redialMsMax, () =>
             this.#options.events.onLinkLost(to),

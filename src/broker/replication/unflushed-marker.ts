@@ -1,7 +1,7 @@
 /**
  * If the folder of a log has a marker file, the log may contain acknowledged but unflushed records (P11). The topic
- * config `durability` does not show this reliably, because it can change while the broker is down. Until the marker
- * exists, the partition core acknowledges records only after a flush.
+ * config `durability` cannot replace the marker, because the config can change while the broker is down. Until the
+ * marker exists, the partition core acknowledges records only after a flush.
  */
 import { InvariantError } from '../../base/assert.ts';
 import type { PartitionMetadata } from '../../partition/metadata.ts';

@@ -119,8 +119,8 @@ const retryMs = 20;
 const retryMsMax = 1_000;
 const verificationsMax = 4;
 /**
- * Maximum time for which a request waits for the markers of a transaction. The limit is needed because a partition may
- * have no leader.
+ * Maximum time for which a request waits for the markers of a transaction. The limit is needed because a partition
+ * without a leader cannot write its marker.
  */
 const appliedWaitMsMax = 1_000;
 /** Maximum number of concurrent requests that this broker sends to one other broker to end transactions. */
@@ -141,9 +141,9 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   /** Unanswered requests for the state of a transaction. The keys contain the producer and the participant. */
   readonly #checks = new Map<string, Promise<CheckedTransaction | undefined>>();
   /**
-   * Transactional ids that a coordinator has confirmed. The keys contain the producer and the participant. Without the
-   * participant in the key, a confirmation for one partition would apply to all partitions. A batch could then skip its
-   * check, and overtake an earlier batch that still waits for its own check.
+   * Transactional ids that a coordinator has confirmed as the owner of a producer id. The keys contain the producer and
+   * the participant. Without the participant in the key, a confirmation for one partition would apply to all
+   * partitions. A batch could then skip its check, and overtake an earlier batch that still waits for its own check.
    */
   readonly #owners = new Map<string, string>();
   /** One semaphore for each destination, so that a broker that does not respond delays only its own partitions. */
@@ -188,8 +188,8 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   /**
    * Asks the transaction coordinator whether a transaction is open. If several batches of a producer need the answer at
    * the same time, they share one request. With separate requests, a later batch could reach the partition before an
-   * earlier batch. A shared request may have been sent before the transaction began. So if its answer is not `open`,
-   * the method asks again.
+   * earlier batch. A shared request may have been sent before the transaction began. So if a shared answer is not
+   * `open`, the method asks again.
    */
   async check(request: Omit<CheckTransaction, 'type' | 'openSince'>): Promise<CheckedTransaction | undefined> {
     const { producerEpoch, transactionalId = '' } = request;
@@ -385,9 +385,9 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
   }
 
   /**
-   * Repeats the request until the participant has ended the transaction. The function must not end a later transaction
-   * of the producer (T4). This risk exists because another coordinator may have ended this transaction already, and the
-   * producer may have begun the next one.
+   * Repeats the request until the participant has ended the transaction. Another coordinator may have ended this
+   * transaction already, and the producer may have begun the next one. The method must not end that later transaction
+   * (T4).
    */
   async #sendOutcomeTo(
     coordinator: ActiveCoordinator,

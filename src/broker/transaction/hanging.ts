@@ -91,18 +91,18 @@ export class HangingTransactions {
   }
 
   /**
-   * Discards offsets whose transaction is no longer open. The transaction coordinator does not store the groups of an
-   * ended transaction, so it cannot send the outcome again.
+   * Discards a group's pending offsets if their transaction is no longer open. The transaction coordinator does not
+   * store the groups of an ended transaction, so it cannot send the outcome again.
    */
   async #resolveOffsets(pending: PendingOffsets): Promise<void> {
     const { check, groups, eventLog } = this.#options;
     const { groupId, producerId, producerEpoch, transaction } = pending;
-    // The offsets may belong to an earlier producer epoch, and their outcome may still arrive. Without `openSince`, the
-    // coordinator would answer only `fenced` for an earlier epoch.
+    // The offsets may belong to an earlier producer epoch, and the outcome of their transaction may still arrive.
+    // Without `openSince`, the coordinator would answer only `fenced` for an earlier epoch.
     const checked = await check({ producerId, producerEpoch, participant: groupId, openSince: offset(0) });
     if ((checked?.state !== 'none' && checked?.state !== 'unknown') || this.#isOver) return;
     eventLog.emit('warn', 'discarding the offsets of a transaction that is no longer open', { ...pending });
-    // T4: the request has no effect if the group has received the outcome since the check.
+    // T4: this abort has no effect if the group has received the transaction's outcome since the check.
     await groups.request(groupId, { type: 'end-transaction', groupId, producerId, transaction, outcome: 'abort' });
   }
 

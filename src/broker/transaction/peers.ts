@@ -31,7 +31,7 @@ export interface TransactionPeersOptions {
   readonly network: Pick<Network, 'channel'>;
   readonly codecs: TransactionCodecs;
   readonly findEndpoint: (broker: BrokerId) => string | undefined;
-  /** The functions return undefined if another broker is responsible for the request. */
+  /** `onCheck` and `onOutcome` return undefined if another broker is responsible for the request. */
   readonly onCheck: (request: CheckTransactionRequest) => Promise<CheckedTransaction | undefined>;
   readonly onOutcome: (request: ApplyOutcomeRequest) => Promise<ApplyOutcomeResponse | undefined>;
   readonly onFatal: (fault: unknown) => void;

@@ -215,11 +215,13 @@ interface TopicSource {
 
 const recordsAtOnceMax = 10_000;
 
-/** Reads the records of a topic up to the given ends, and counts the records before each committed offset. */
+/**
+ * Reads the records of a topic up to the end offsets in `source`, and counts the records before each committed offset.
+ */
 class TopicReader {
   readonly #source: TopicSource;
   readonly #positions: readonly (readonly GroupPosition[])[];
-  /** Number of records of each partition. */
+  /** Number of records that were read from each partition. */
   readonly records: number[];
 
   constructor(source: TopicSource) {
@@ -306,8 +308,8 @@ async function checkEmpty(admin: Admin): Promise<void> {
 }
 
 /**
- * The function restores the passwords last, so users cannot log in until all records, ACLs and limits are restored. If
- * an earlier step fails, no users are created.
+ * Restores the ACLs, the quotas and, last, the users. Users therefore cannot log in until everything else is restored.
+ * If an earlier step fails, no users are created.
  */
 async function restoreAccess(admin: Admin, { acls, quotas, users = [] }: Backup): Promise<void> {
   await updateAllAcls(admin.security, 'add', acls);

@@ -150,7 +150,7 @@ export async function removeBroker(
   if (!validateOnly) remindToRevoke(context, brokerId);
 }
 
-/** The cluster trusts the certificate of a node even after the node was removed. */
+/** Reminds the user to revoke the certificate of a removed node, because the cluster still trusts it. */
 export function remindToRevoke({ options, terminal }: CommandContext, nodeId: NodeId): void {
   if (options.tls === undefined) return;
   terminal.err(

@@ -78,7 +78,7 @@ export async function fetchSilentNodes({ cluster }: Admin): Promise<ReadonlySet<
   }
 }
 
-/** Returns a message with the nodes that do not respond, or an empty text if all nodes respond. */
+/** Returns a message that lists the nodes that do not respond, or an empty string if all nodes respond. */
 export function silentNodesText(silentNodes: ReadonlySet<number>, options: CommonOptions): string {
   if (silentNodes.size === 0) return '';
   const nodes = [...silentNodes].toSorted((one, other) => one - other).map((id) => `node ${id}`);

@@ -135,8 +135,8 @@ export async function unlessTopicDeleted<Value>(action: () => Promise<Value>): P
 }
 
 /**
- * If several brokers have the same load, the controller places a new replica on one of them at random. The real moves
- * can therefore differ from the plan.
+ * If several brokers have the same load, the controller picks one of these brokers at random for a new replica. The
+ * real moves can therefore differ from the plan.
  */
 const planContext: DecideContext = {
   clusterId: '' as DecideContext['clusterId'],

@@ -1,7 +1,7 @@
 /**
  * `odradek cluster upgrade`: compares the release of each node with the target release, and prints the next step of a
- * rolling upgrade. An operator performs the step and runs the command again. With `--to`, the command prints the steps
- * that return the cluster to the previous release. After `--finish` has raised the feature levels, the cluster cannot
+ * rolling upgrade. An operator performs the step and runs the command again. `--to` sets the target release, for
+ * example the previous release to undo an upgrade. After `--finish` has raised the feature levels, the cluster cannot
  * return to the previous release.
  */
 import { assertUnreachable } from '../../base/assert.ts';

@@ -31,7 +31,7 @@ export function readGroup(written: string): GroupId {
   );
 }
 
-/** Reads `orders` (all partitions) or `orders:0,3`. */
+/** Parses a value of `--topic`, such as `orders` (all partitions) or `orders:0,3`. */
 export function readPartitions(written: string): TopicPartitions {
   const [topic = '', numbers, ...rest] = written.split(':');
   if (topic === '' || rest.length > 0)

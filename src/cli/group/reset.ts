@@ -44,9 +44,11 @@ export async function resetGroup(context: CommandContext, name: string, options:
   context.terminal.err(note);
 }
 
-/** With --topic, a reset creates a missing group. Returns a note in that case, because the name may be mistyped. */
+/**
+ * Returns a note if the group does not exist. With --topic, a reset creates the group, even if the name is mistyped.
+ */
 async function missingGroupNote(context: CommandContext, name: string, { dryRun }: ImportOptions): Promise<string> {
-  // The reset can succeed even if the list fails, because the list needs all coordinators.
+  // Errors are ignored here: listing the groups needs all coordinators, so it can fail even if the reset succeeds.
   const groups = await listAll(context, (admin) => admin.groups.list()).catch(() => undefined);
   const names = groups?.map(({ group }): string => group);
   if (names === undefined || names.includes(name)) return '';
@@ -127,7 +129,10 @@ async function printReset(
   );
 }
 
-/** The cluster replaces an offset outside a partition with the start or the end of that partition. */
+/**
+ * Returns notes for the user if the offset `wanted` is out of range. The cluster then uses the start or the end of the
+ * partition instead.
+ */
 function outOfRangeNotes(wanted: number, results: readonly OffsetResetResult[]): string {
   const note = (count: number, side: string, boundary: string): string =>
     count === 0

@@ -70,7 +70,10 @@ export class BulkWriter {
     return this.#sent;
   }
 
-  /** The promise resolves when the producer has accepted all records. The promise rejects if a record has failed. */
+  /**
+   * Passes the records to the producer. The promise resolves when the producer has accepted all of them. The promise
+   * rejects if a record has failed.
+   */
   async write(records: Iterable<RecordToSend>): Promise<void> {
     const before = this.#sent;
     this.#unacknowledged.add(before);
@@ -124,7 +127,10 @@ export class BulkWriter {
     this.#progress.end();
   }
 
-  /** Calls `onAccepted` after the producer has accepted all records, but not if the producer has rejected a record. */
+  /**
+   * Counts the records that the producer takes. Calls `onAccepted` at the end, unless the producer has rejected a
+   * record.
+   */
   *#counted(records: Iterable<RecordToSend>, onAccepted: () => void): Generator<RecordToSend, void> {
     try {
       for (const record of records) {
@@ -199,8 +205,8 @@ export class BulkWriter {
     const { topic } = this.#options;
     return {
       exit: 'failed',
-      // An error with `recordBytesMax` comes from the client library. The command replaces the message of this error,
-      // because it names an option that only the library has. Other messages are printed unchanged.
+      // An error with `recordBytesMax` comes from the client library. Its message names an option that only the library
+      // has, so the command replaces that message. Other messages are printed unchanged.
       message:
         recordBytesMax === undefined
           ? message

@@ -106,7 +106,7 @@ interface OffsetSearch {
   readonly topic: string;
   readonly partitions: readonly number[];
   readonly isFollowing: boolean;
-  /** Time at which `--timeout` expires. All waits since the start of the command count towards this timeout. */
+  /** Time at which `--timeout` expires. The timeout limits the total waiting time since the command started. */
   readonly endMs: number;
 }
 
@@ -236,7 +236,7 @@ async function findPartitionRange(
     );
   }
   const hasLastOffset = until !== undefined && until.type !== 'time';
-  // Without `--follow`, the command ignores records that are written after its start.
+  // Without `--follow`, the command ignores records that are written after the command has started.
   const endOfRange = isFollowing ? Number.POSITIVE_INFINITY : end;
   return {
     partition,
@@ -303,7 +303,7 @@ class TopicPrinter {
     }
   }
 
-  /** Advances the range of the record's partition. Returns true if the command must print the record. */
+  /** Advances the read position in the record's partition. Returns true if the command must print the record. */
   #accept(open: Map<number, PartitionRange>, { partition, offset, timestampMs }: ConsumedRecord): boolean {
     const range = open.get(partition);
     if (range === undefined || this.remaining === 0) return false;
@@ -370,8 +370,8 @@ export async function consumeAsGroup(
       const stopped = signals.waitUntilFirst().then(() => consumer.close());
       try {
         while (remaining > 0) {
-          // A call of `next` marks the previous record as finished, so the command must print that record before the
-          // call.
+          // Each call of `next` marks the previous record as finished, so the command must print a record before it
+          // calls `next` again.
           const record = await consumer.next();
           if (record === undefined) break;
           printer.print([record]);

@@ -101,8 +101,8 @@ class CopyPositions {
   }
 
   /**
-   * Returns the stored position of each partition. If a partition has no stored position, the method returns the start
-   * of the partition.
+   * Returns the group's committed offset for each partition, or the start of the partition if there is no committed
+   * offset.
    */
   async load(partitions: readonly PartitionOffsets[]): Promise<readonly Position[]> {
     const stored = await callCluster(this.#context, ({ groups }) => groups.offsets(this.#group));

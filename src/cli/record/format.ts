@@ -57,8 +57,8 @@ export function parseRecordLine(line: string, nowMs: number): Result<ParsedRecor
   const unknown = Object.keys(parsed).find((name) => !fieldNames.includes(name));
   if (unknown !== undefined) return refused(`has the unknown field ${unknown}${suggestion(unknown, fieldNames)}`);
   const { key = null, value, headers = [], timestampMs = nowMs, partition } = parsed;
-  // In a compacted topic, a record without a value deletes its key, so a missing field must not count as null. The user
-  // must write null explicitly.
+  // In a compacted topic, a null value deletes the record's key, so a missing `value` field must not count as null. The
+  // user must write null explicitly.
   if (value === undefined) return refused('has no value; write null for a record without a value');
   const [keyBytes, valueBytes] = [parseField(key), parseField(value)];
   if (keyBytes === undefined) return refused(`has a key that is not ${fieldFormat}`);

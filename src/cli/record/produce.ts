@@ -40,8 +40,8 @@ function lineParser(options: RecordOptions, clock: Clock): LineParser {
   }
   if (tombstone && key === null) throw usageError('--tombstone requires the key to delete', 'add --key TEXT');
   if (key !== null && keySeparator !== undefined) throw usageError('--key and --key-separator cannot be used together');
-  // The separator can be empty because of an unset shell variable. An empty separator would give every record the same
-  // empty key.
+  // Rejects an empty separator, which can come from an unset shell variable. It would give every record the same empty
+  // key.
   if (keySeparator === '') throw usageError('--key-separator is empty', "for example: --key-separator ':'");
   const headers = header.map((written) => readNameAndValue('--header', written));
   return (line, lineNumber) => {

@@ -90,7 +90,10 @@ async function deleteAccess(security: Admin['security'], user: string): Promise<
   return { hasPassword, acls: acls.length, hasLimits };
 }
 
-/** Adds or removes any number of ACLs. The cluster limits the number of ACLs in one request. */
+/**
+ * Adds or removes any number of ACLs. The function splits them into several requests if they exceed the cluster's limit
+ * for one request.
+ */
 export async function updateAllAcls(
   security: Admin['security'],
   action: 'add' | 'remove',

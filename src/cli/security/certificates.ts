@@ -25,8 +25,9 @@ export interface CertificateAuthority {
   readonly certificate: string;
   readonly privateKey: KeyObject;
   /**
-   * The cross-signed certificate, in which the previous CA signs the key of the new CA. With it, a program that knows
-   * only the previous CA can accept certificates from the new CA. The field is empty if there was no previous CA.
+   * The cross-signed certificate, in which the previous CA signs the key of the new CA. With this certificate, a
+   * program that knows only the previous CA can accept certificates from the new CA. The field is empty if there was no
+   * previous CA.
    */
   readonly bridge: string;
 }

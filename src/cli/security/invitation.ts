@@ -1,7 +1,7 @@
 /**
  * `odradek security invite` and `odradek security join`: give a certificate to a node on another machine. The private
- * key of the node never leaves the machine of the node. The invitation contains a random key. Both machines use it to
- * prove their identity and encrypt their messages (TLS-PSK).
+ * key of the node never leaves the machine of the node. The invitation contains a random key. Both machines use this
+ * key to prove their identity and encrypt their messages (TLS-PSK).
  */
 import { createPublicKey, randomBytes, type KeyObject } from 'node:crypto';
 import { once } from 'node:events';

@@ -9,7 +9,10 @@ import { secureApiPort, type CommonOptions } from '../options.ts';
 
 const handshakeMsMax = 1_000;
 
-/** Returns `error` itself if the command has credentials, or if no node with TLS answers. */
+/**
+ * Replaces a connection error with an error that asks for credentials. Returns `error` unchanged if the command has
+ * credentials, or if no node with TLS answers.
+ */
 export async function explainMissingTls(error: unknown, options: CommonOptions): Promise<unknown> {
   const { tls, brokers, isClusterNamed } = options;
   if (tls !== undefined || !(error instanceof CliError) || error.failure.reason !== 'CANNOT_CONNECT') return error;
@@ -31,7 +34,7 @@ export async function explainMissingTls(error: unknown, options: CommonOptions):
   );
 }
 
-/** Returns the endpoints at which a node with certificates can listen on this machine. */
+/** Returns the endpoints on this machine at which a node with TLS may be listening. */
 function ownEndpoints(): readonly string[] {
   const addresses = Object.values(networkInterfaces()).flatMap((ofDevice = []) => ofDevice);
   return addresses
@@ -41,8 +44,8 @@ function ownEndpoints(): readonly string[] {
 
 function isSecureNode(endpoint: string): Promise<boolean> {
   return new Promise((resolve) => {
-    // The certificate needs no verification, because the connection carries no data. It only tests whether a node
-    // answers.
+    // The certificate needs no verification, because the connection carries no data. The function only tests whether a
+    // node answers.
     const socket = connect({ ...hostAndPort(endpoint), ALPNProtocols: ['h2'], rejectUnauthorized: false });
     const end = (isSecure: boolean): void => {
       clearTimeout(timer);

@@ -113,8 +113,8 @@ export function addNode(
 export function replaceAuthority(terminal: Terminal, { folder }: FolderOption): void {
   const previous = readAuthority(folder);
   const authority = createAuthority(previous);
-  // The command writes `caFile` before the new key. If it fails between the two writes, the previous CA still works,
-  // because `caFile` also contains the previous certificate.
+  // The command writes `caFile` before the new key. If the command fails between the two writes, the previous CA still
+  // works, because `caFile` also contains the previous certificate.
   writeFile(folder, caFile, `${authority.certificate}${readTrustedCas(folder)}`, 0o644);
   writeSecret(folder, caKeyFile, `${privateKeyPem(authority.privateKey)}${authority.bridge}`);
   const node = planNode(folder, '1', undefined);
@@ -142,8 +142,8 @@ export function removeOldAuthorities(terminal: Terminal, { folder }: FolderOptio
       hint: 'create a new certificate with `odradek security invite` and `odradek security join`',
     });
   writeFile(folder, caFile, `${newest}\n`, 0o644);
-  // The user runs this command when all programs know the newest CA. Later certificates therefore do not need the
-  // cross-signed certificate (`bridge`).
+  // The user runs this command after all nodes and clients trust the newest CA. Later certificates therefore do not
+  // need the cross-signed certificate (`bridge`).
   if (existsSync(join(folder, caKeyFile)))
     writeSecret(folder, caKeyFile, privateKeyPem(readAuthority(folder).privateKey));
   terminal.out('In a few seconds, this node will accept only certificates from the newest CA.\n');
@@ -215,7 +215,7 @@ function settingsText(folder: string, { id, host, roles, voters }: PlannedNode):
   ].join('\n');
 }
 
-/** Reads the CA and its key. Only the machine on which `odradek security init` ran has this key. */
+/** Reads the CA and its key. The key exists only on the machine that ran `odradek security init`. */
 export function readAuthority(folder: string): CertificateAuthority {
   if (existsSync(join(folder, caKeyFile))) {
     const written = readFileSync(join(folder, caKeyFile));
@@ -234,8 +234,8 @@ export function readAuthority(folder: string): CertificateAuthority {
 }
 
 /**
- * Returns the host, the roles and the voters for the settings of a node. The node gets the role `quorum` only if it is
- * listed in this machine's setting `quorum.voters`.
+ * Returns the host, the roles and the voters for the settings of a node. The node gets the role `quorum` only if
+ * `quorum.voters` in this machine's settings lists the node.
  */
 export function planNode(folder: string, writtenId: string, host: string | undefined): PlannedNode {
   const id = parseNodeId(Number(writtenId));
@@ -252,7 +252,7 @@ export function planNode(folder: string, writtenId: string, host: string | undef
   return { id: id.value, host: chosen, roles: ownVoter === undefined ? ['broker'] : ['quorum', 'broker'], voters };
 }
 
-/** Returns the host of a voter in the form `ID@HOST:PORT`. */
+/** Returns the `HOST` part of `ID@HOST:PORT`. */
 export function hostOfVoter(voter: string): string {
   return hostAndPort(voter.slice(voter.indexOf('@') + 1)).host;
 }

@@ -39,7 +39,10 @@ const peerPortOffset = 100;
 const kafkaPort = 9092;
 const kafkaPortsMax = 100;
 
-/** Checks the options, and returns the settings of each node. `found` contains the names in the folder `dataPath`. */
+/**
+ * Checks the options, and returns the settings of each node. `found` contains the names of the entries in the folder
+ * `dataPath`.
+ */
 export function planDev(
   options: DevOptions,
   dataPath: string,
@@ -155,8 +158,8 @@ async function waitUntilServing(node: RunningNode): Promise<true> {
 }
 
 /**
- * Gives the nodes a moment to serve the first requests of clients. After that, the command searches for other clusters
- * on this machine. An immediate search would delay those requests.
+ * Waits briefly before the command searches for other clusters on this machine. An immediate search would delay the
+ * first client requests.
  */
 async function firstRequests(): Promise<true> {
   await delay(new NodeClock(), examplesAfterMs);
@@ -173,9 +176,7 @@ function temporaryFolder(): string {
 interface Welcome {
   readonly version: string;
   readonly endpoints: readonly string[];
-  /**
-   * HTTP endpoint of the first node. It is undefined if the port of the API is so high that no port remains for HTTP.
-   */
+  /** HTTP endpoint of the first node. Undefined if the API port is so high that the HTTP port would exceed 65535. */
   readonly httpEndpoint: string | undefined;
   readonly kafkaEndpoints: readonly string[];
   readonly dataPath: string;

@@ -11,7 +11,7 @@ import { readCommonOptions, type CommonOptions } from '../options.ts';
 const responseMsMax = 2_000;
 
 /**
- * Returns the options with the endpoints of the running nodes, so that the command does not wait for stopped nodes.
+ * Returns the options with only the running nodes in `brokers`, so that the command does not wait for stopped nodes.
  * Throws an error if two clusters are running.
  */
 export async function findLocalCluster(network: Network, options: CommonOptions): Promise<CommonOptions> {

@@ -128,7 +128,7 @@ interface RealNodeOptions {
   readonly terminal: Terminal;
   readonly asPretty: boolean;
   /**
-   * Called when the node is ready to serve clients. The function must stop the node before its promise resolves.
+   * Called when the node is ready to serve clients. This callback must stop the node before its promise resolves.
    * `removed` resolves when the node must stop because it is no longer part of the cluster.
    */
   readonly whileServing: (node: RunningNode, emit: EmitInfo, removed: Promise<undefined>) => Promise<void>;
@@ -211,8 +211,8 @@ interface FaultWatch {
 }
 
 /**
- * The removal of the broker is not a failure. The whole node can stop, because the cluster rejects the removal of a
- * broker whose node is a voter.
+ * Turns a fatal error into a rejection of `failed`. The removal of the broker resolves `removed` instead. The whole
+ * node can then stop, because the cluster never removes the broker of a voter.
  */
 function watchFaults(eventLog: EventLog): FaultWatch {
   let onRemoved: (value: undefined) => void = () => {};
@@ -271,7 +271,7 @@ interface NodeEnvironment {
 
 /**
  * Loads the certificates of the node. Returns undefined if the node has no certificates, and throws a FaultError if the
- * certificate is for another node.
+ * node certificate belongs to another node.
  */
 function openCertificates({ securityPath, nodeId, roles }: NodeConfig): NodeCertificates | undefined {
   if (securityPath === undefined) return undefined;

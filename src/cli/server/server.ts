@@ -1,5 +1,6 @@
 /**
- * `odradek server`: runs one node with its settings until a signal stops the node or its broker is removed.
+ * `odradek server`: runs one node with its settings until the process receives a signal or the node's broker is removed
+ * from the cluster.
  */
 import { join, resolve } from 'node:path';
 import { clientNetwork } from '../../adapters/client-network.ts';

@@ -8,8 +8,8 @@ import type { SettingText } from '../setting-types.ts';
 import type { WrittenSetting } from './setting-table.ts';
 
 /**
- * Reads the settings from the text of a YAML file. `fileName` is used only for the origins of settings and for error
- * messages.
+ * Reads the settings from the text of a YAML file. `fileName` appears only in error messages and in the `origin` of
+ * each setting.
  */
 export function settingsFromYaml(yaml: string, fileName: string): Result<WrittenSetting[], readonly string[]> {
   const lineCounter = new LineCounter();

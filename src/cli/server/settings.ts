@@ -64,7 +64,7 @@ interface Resolution<Table extends SettingTable> {
 
 /**
  * Combines and checks the settings of all sources. If several sources contain a setting, the last source in `sources`
- * takes precedence. If settings are invalid, the result contains one sentence for each problem.
+ * takes precedence. If any setting is invalid, the result contains one sentence for each problem.
  */
 export function resolveSettings<Table extends SettingTable>(
   table: Table,
@@ -115,8 +115,8 @@ function inYaml(written: SettingText): string {
 }
 
 /**
- * Returns true if YAML can contain the text without quotes. For example, `[::1]:7081` needs quotes, because YAML would
- * read the text as a list.
+ * Returns true if the text needs no quotes in YAML. For example, `[::1]:7081` needs quotes, because YAML would read the
+ * text as a list.
  */
 function isPlainYaml(text: string): boolean {
   const isWord = /^[\w./](?:[\w./@:-]*[\w./@-])?$/.test(text) && text.toLowerCase() !== 'null';

@@ -97,8 +97,9 @@ class SegmentReader {
   }
 
   /**
-   * Returns the position of the next valid batch after a damaged batch. The method first uses the size in the header of
-   * the damaged batch. A search through all bytes is less reliable, because a record value can look like a batch.
+   * Returns the position of the next valid batch after a damaged batch. The method first tries the batch size from the
+   * damaged batch's header. The fallback is a byte-by-byte search, which is less reliable because a record value can
+   * look like a batch.
    */
   findBatchAfter(damagedPosition: number): number | undefined {
     const declaredEnd = this.#declaredEnd(damagedPosition);
@@ -253,7 +254,7 @@ function dumpedField(borrowedBytes: Uint8Array | null): DumpedField {
   }
 }
 
-/** Every index is smaller than this limit, even the index of a segment of 4 GiB with an entry for every 4 KiB. */
+/** Every index file is smaller than this limit, even for a 4 GiB segment with an index entry every 4 KiB. */
 const indexBytesMax = 64 * 1024 * 1024;
 const checksumsAtOnce = 4096;
 

@@ -44,8 +44,7 @@ export type DumpEntry =
       readonly why: string;
     }
   /**
-   * The offsets from `firstOffset` to `lastOffset` are missing. Each of the two fields is null if the offset is
-   * unknown.
+   * A damaged part of a file. The offsets from `firstOffset` to `lastOffset` are missing. An unknown offset is null.
    */
   | {
       readonly kind: 'damage';
@@ -72,8 +71,8 @@ export type DumpEntry =
       readonly everyBytes: number;
     }
   /**
-   * An offset index contains the first offset of the batch at `position`. A time index contains the latest timestamp
-   * before this batch.
+   * An offset index entry contains the first offset of the batch at `position`. A time index entry contains the latest
+   * timestamp before this batch.
    */
   | {
       readonly kind: 'index-entry';

@@ -1,5 +1,5 @@
 /**
- * `odradek storage dump`: prints the contents of files of a partition log without a running node.
+ * `odradek storage dump`: prints the contents of partition log files. The command needs no running node.
  */
 import { basename } from 'node:path';
 import { CliError, usageError } from '../errors.ts';

@@ -1,6 +1,6 @@
 /**
  * `odradek storage verify`: reads all partition logs in the given folders, and reports damaged files with the affected
- * offsets. The broker can continue to run. However, if it is writing records, the command may report them as
+ * offsets. The broker can continue to run. However, the command may report records that the broker is still writing as
  * incomplete.
  */
 import { readdirSync } from 'node:fs';

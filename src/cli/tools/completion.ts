@@ -1,6 +1,6 @@
 /**
  * Shell completion for commands, options and topic names. The shell scripts call the hidden command `odradek complete`,
- * so they do not contain the names of commands and options.
+ * so the scripts do not need to list the names of commands and options.
  */
 import type { Command } from 'commander';
 import { usageError } from '../errors.ts';

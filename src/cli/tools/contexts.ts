@@ -1,5 +1,6 @@
 /**
- * `odradek context`: lists, adds, selects and deletes contexts. A context is the name of a cluster.
+ * `odradek context`: lists, adds, selects and deletes contexts. A context stores the connection options for a cluster
+ * under a name.
  */
 import {
   findContext,
@@ -38,7 +39,7 @@ interface NewContext {
   readonly endpoints: string;
 }
 
-/** Adds or changes a context. If no context is selected yet, the function selects this one. */
+/** Adds or changes a context. If no context is selected yet, the function selects this context. */
 export function addContext(
   terminal: Terminal,
   { name, endpoints }: NewContext,

@@ -22,7 +22,7 @@ const nextSteps: Readonly<Record<ErrorAction, string>> = {
 };
 
 interface ErrorRow {
-  /** Errors that occur only in the client library have no number. */
+  /** The error number. Undefined for errors that occur only in the client library. */
   readonly code?: number;
   readonly status?: StatusName;
   readonly action: ErrorAction;

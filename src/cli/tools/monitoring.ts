@@ -101,7 +101,7 @@ interface Row {
   readonly isCollapsed?: boolean;
 }
 
-/** Each metric is shown in the first row whose expression matches its name. */
+/** Each metric is shown in the first row whose `metrics` pattern matches the metric name. */
 const rows: readonly Row[] = [
   { title: 'Single partitions', metrics: /^odradek_(partition|replica)_(?!refusals)/, isCollapsed: true },
   { title: 'Cluster', metrics: /^odradek_(build|ready|partitions|raft|metadata)/ },

@@ -53,7 +53,10 @@ export function listMethods(printing: Printing): Promise<void> {
   });
 }
 
-/** Prints an example request with all fields of the method. A field without an example value has its default value. */
+/**
+ * Prints an example request for the method, with all request fields. A field without an example value has its default
+ * value.
+ */
 export function printExample(printing: Printing, name: string): Promise<void> {
   const method = findMethod(name);
   const { input } = method.descriptor;

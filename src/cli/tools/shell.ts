@@ -106,7 +106,7 @@ async function undefinedIfMissing<Value>(fetch: () => Promise<Value>): Promise<V
   }
 }
 
-/** `ls` shows at most this number of the latest records in the metadata log. `cat` can print any record. */
+/** `ls` shows only the latest records of the metadata log, up to this number. `cat` can print any record. */
 const listedMax = 1000;
 
 async function recordIndexes(context: CommandContext): Promise<readonly string[]> {
@@ -154,7 +154,9 @@ help          print this help
 exit          leave the shell
 `;
 
-/** Runs the command in `words`. If `words` is empty, the function reads commands from the input until its end. */
+/**
+ * Runs the command in `words`. If `words` is empty, the function reads commands from the input until the input ends.
+ */
 export async function runShell(context: CommandContext, words: readonly string[]): Promise<void> {
   const shell = new Shell(context);
   if (words.length > 0) {

@@ -2,8 +2,8 @@
  * `odradek verify run` tests whether a running cluster loses records, and `odradek verify check` checks a history file
  * from any log broker.
  *
- * Each value contains the id of the run, so that other programs can use the topic at the same time. The rest of the
- * value depends on the record number, so that the command detects a changed value.
+ * Each record value contains the id of the run, so that other programs can use the topic at the same time. The rest of
+ * the value depends on the record number, so that the command detects a changed value.
  */
 import { closeSync, createReadStream, openSync, writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';

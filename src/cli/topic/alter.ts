@@ -68,7 +68,8 @@ async function checkInSyncMin(
 ): Promise<void> {
   const changed = configs[inSyncMinConfig];
   if (changed === null || (changed === undefined && replicationFactor === undefined)) return;
-  // The command reads the topic only for a warning. It ignores a failed read, because the change has already succeeded.
+  // The command reads the topic only to decide whether to print a warning. A failed read is ignored, because the change
+  // has already succeeded.
   const topic = await callCluster(context, ({ topics }) => topics.get(name)).catch(() => undefined);
   const replicaCount = replicationFactor ?? topic?.partitions[0]?.replicas.length;
   if (replicaCount !== undefined)

@@ -1,7 +1,7 @@
 /**
  * `odradek partition balance`: spreads the replicas evenly over the brokers and racks. The cluster also does this
- * automatically, but only after `auto.replica.rebalance.delay.ms`. The command does not wait for this delay. The
- * command starts only a few moves at a time, and chooses them by the same rules as the controller.
+ * automatically, but only after `auto.replica.rebalance.delay.ms`. The command does not wait for this delay. It starts
+ * only a few moves at a time, and chooses them by the same rules as the controller.
  */
 import type { MetadataCommand } from '../../metadata/commands.ts';
 import type { PlannedMove } from '../../metadata/move-plan.ts';
@@ -69,8 +69,8 @@ export async function balancePartitions(
 }
 
 /**
- * Starts each move that balances brokers or racks and can begin now. The controller itself starts all other moves, for
- * example from a draining broker.
+ * Starts each move that balances brokers or racks and can begin now. The controller itself starts all other moves, such
+ * as moves away from a draining broker.
  */
 async function startMoves(context: CommandContext, moves: readonly PlannedMove[]): Promise<void> {
   const due = moves.filter(({ startMs, reason }) => startMs === 0 && (reason === 'balance' || reason === 'racks'));

@@ -8,7 +8,7 @@ import { replicaLocations, sizeText, warnUnavailableBrokers, type ReplicaLocatio
 import { orDash, printListing, type ListColumn } from '../output.ts';
 
 export interface MoveProgress {
-  /** Size of the leader's log, multiplied by the number of brokers that get a replica. */
+  /** Size of the leader's log, multiplied by the number of brokers that receive a new replica. */
   readonly totalBytes: number;
   readonly copiedBytes: number;
   readonly bytesPerSecond: number;

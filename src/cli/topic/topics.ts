@@ -48,8 +48,8 @@ export async function listTopics(context: CommandContext): Promise<void> {
 const topicNamesMsMax = 1_000;
 
 /**
- * Returns the topic names for a suggestion in an error message. If the request for the topics fails, the list is empty,
- * so that the caller can report its own error.
+ * Returns all topic names, so that an error message can suggest a similar name. If the request for the topics fails,
+ * the list is empty, so that the caller can report its own error.
  */
 export async function fetchTopicNames(context: CommandContext): Promise<readonly string[]> {
   const timeoutMs = Math.min(context.options.timeoutMs, topicNamesMsMax);
@@ -85,13 +85,13 @@ export interface FoundTopic {
 }
 
 export interface TopicLookup {
-  /** If true, the function waits for a leader of the quorum. */
+  /** If true, `lookUpTopic` waits until the quorum has a leader. */
   readonly isForWriting?: boolean;
   /** If true, the cluster creates a missing topic, unless the config auto.create.topics.enable forbids it. */
   readonly createMissing?: boolean;
   /**
-   * Total time for which the caller repeats a failed lookup. If this time expires, the error message recommends a
-   * longer timeout.
+   * Total time that the caller spends on retries of a failed lookup. If this time expires, the error message recommends
+   * a longer timeout.
    */
   readonly retryMsMax?: number;
 }
@@ -163,8 +163,8 @@ export async function describeTopic(context: CommandContext, name: string): Prom
 }
 
 /**
- * Returns the logs of a compacted topic on all brokers. For other topics, the function returns an empty list. It avoids
- * the call in that case, because an unavailable broker would delay the command.
+ * Returns the logs of a compacted topic on all brokers. For other topics, the function returns an empty list without
+ * calling the cluster, because an unavailable broker would delay the command.
  */
 async function fetchCompactedLogs(
   context: CommandContext,
@@ -251,7 +251,9 @@ export async function createTopic(context: CommandContext, name: string, options
   warnLargeInSyncMin(context, creation.configs[inSyncMinConfig], replicationFactor);
 }
 
-/** A write never needs more in-sync replicas than the replication factor, even if the config asks for more. */
+/**
+ * Warns if `min.insync.replicas` exceeds the replication factor. The effective minimum is then the replication factor.
+ */
 export function warnLargeInSyncMin({ terminal }: CommandContext, inSyncMin: unknown, replicaCount: number): void {
   if (Number(inSyncMin) > replicaCount)
     terminal.err(

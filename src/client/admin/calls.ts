@@ -16,7 +16,10 @@ export interface ChangeOptions extends CallOptions {
   readonly validateOnly?: boolean;
 }
 
-/** A request with this field returns the latest metadata. Other requests may return outdated metadata. */
+/**
+ * A request that includes this `consistency` value returns the latest metadata. Other requests may return outdated
+ * metadata.
+ */
 export const current = { consistency: 'linearizable' } as const;
 
 export function read<Request, Reply>(
@@ -53,7 +56,10 @@ interface ListCall<Request, Reply, Row> extends Omit<AdminCall<Request, Reply>, 
   readonly rows: (reply: Reply) => readonly Row[];
 }
 
-/** Returns the rows of all pages. The client requests the next page only when the program has read the current page. */
+/**
+ * Yields the items of a paginated list. The client requests the next page only when the program has read the current
+ * page.
+ */
 export async function* list<
   Request extends { readonly page: PageRequest },
   Reply extends { readonly nextPageToken: string },

@@ -28,8 +28,8 @@ import { groupIdOf } from './groups.ts';
 type BrokerDetails = clusterApi.GetBrokerResponse['broker'];
 
 /**
- * Owner of configs: a topic, a broker, a consumer group, or the cluster. The configs of the cluster are the defaults
- * for all topics, brokers and groups.
+ * The resource that a config belongs to: a topic, a broker, a consumer group, or the cluster. The configs of the
+ * cluster are the defaults for all topics, brokers and groups.
  */
 export type ConfigOwner =
   | 'cluster'
@@ -78,8 +78,8 @@ export class AdminCluster {
 
   /**
    * Returns all brokers in the order of their ids. With the consistency `local`, the node that receives the call
-   * returns its own copy of the metadata, which can be outdated. With `local`, the call succeeds even if the quorum has
-   * no leader.
+   * answers from its own copy of the metadata, which can be outdated. With `local`, the call succeeds even if the
+   * quorum has no leader.
    */
   brokers({
     consistency = 'linearizable',
@@ -105,7 +105,7 @@ export class AdminCluster {
   }
 
   /**
-   * Moves all replicas of a broker to other brokers. The cluster also stops assigning new replicas to the broker. The
+   * Moves all replicas from a broker to other brokers. The cluster also stops assigning new replicas to the broker. The
    * option `cancel` stops an earlier drain: the broker keeps its remaining replicas, and can get new ones.
    */
   async drainBroker(
@@ -120,7 +120,8 @@ export class AdminCluster {
   }
 
   /**
-   * Removes a broker from the cluster. The broker must not have replicas. If the broker is running, its process stops.
+   * Removes a broker from the cluster. The broker must not host any replicas. If the broker is running, its process
+   * stops.
    */
   async removeBroker(
     id: number,
@@ -221,7 +222,7 @@ export class AdminCluster {
     return change(this.#caller, { method: `${service}/UpdateFeatures`, request, codecs, purpose }, options);
   }
 
-  /** Returns the voters of the metadata quorum, their leader, and the log end offset of each voter. */
+  /** Returns the voters of the metadata quorum, the quorum leader, and the log end offset of each voter. */
   quorum(options: CallOptions = {}): Promise<quorumApi.GetQuorumResponse> {
     const codecs = [quorumApi.getQuorumRequestCodec, quorumApi.quorumResponseCodec] as const;
     const call = { method: `${quorumService}/GetQuorum`, request: undefined, codecs, purpose: 'read the quorum' };

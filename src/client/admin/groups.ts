@@ -62,7 +62,7 @@ export class AdminGroups {
     );
   }
 
-  /** Returns the members of a group, and the lag of each partition. */
+  /** Returns the members of a group, and the group's lag on each partition. */
   async get(group: string, options: CallOptions = {}): Promise<groupsApi.GroupDescription> {
     const codecs = [groupsApi.getGroupRequestCodec, groupsApi.getGroupResponseCodec] as const;
     const call = {

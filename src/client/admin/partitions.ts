@@ -10,13 +10,13 @@ import type { PartitionName } from '../topic-partition.ts';
 import { change, checkBrokerId, current, list, topicByName, type ChangeOptions } from './calls.ts';
 
 export interface ElectLeadersOptions extends ChangeOptions {
-  /** The topic for which leaders are elected. The default is all topics. */
+  /** The topic for which leaders are elected. The default is all topics, but an unclean election needs a topic. */
   readonly topic?: string | undefined;
   /** The partitions for which leaders are elected. The default is all partitions of the topic. */
   readonly partitions?: readonly number[];
   /**
    * By default, the preferred replica of each partition becomes the leader. If this option is true, a partition without
-   * a leader can also get a leader that may lack some records.
+   * a leader can also get an out-of-sync replica as its leader, which may lose records.
    */
   readonly unclean?: boolean;
 }
@@ -24,8 +24,8 @@ export interface ElectLeadersOptions extends ChangeOptions {
 export interface PartitionToMove {
   readonly partition: number;
   /**
-   * Brokers that get the replicas. The first one is the preferred leader. If `brokers` is undefined, the call cancels
-   * the current move of the partition.
+   * The brokers that will host the replicas. The first broker is the preferred leader. If `brokers` is undefined, the
+   * call cancels the current move of the partition.
    */
   readonly brokers: readonly number[] | undefined;
 }

@@ -24,7 +24,7 @@ export class AdminSecurity {
     this.#caller = caller;
   }
 
-  /** Returns the users that have a password. Only an administrator can set `withPasswordHashes`. */
+  /** Returns the users that have a password. Only an administrator can use the option `withPasswordHashes`. */
   users({
     withPasswordHashes = false,
     ...options

@@ -101,7 +101,7 @@ export class AdminTopics {
     return reply;
   }
 
-  /** Returns the description of a topic, and the revision of the metadata that contains this description. */
+  /** Returns the description of a topic, and the metadata revision at which it was read. */
   async get(
     name: string,
     options: CallOptions = {},

@@ -135,8 +135,8 @@ export class ManualAssignment implements Assignment {
   }
 
   /**
-   * Returns true if the consumer may wait until the topic is created. With the options `until`, `partitions` or
-   * `positions`, a missing topic is an error.
+   * Returns true if the consumer may wait until the topic is created. A missing topic is an error if `until` is set, or
+   * if `partitions` or `positions` names the topic.
    */
   #mayWaitFor({ name }: TypedTopic): boolean {
     const { until, partitions = [], positions = [] } = this.#settings;

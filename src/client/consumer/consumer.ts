@@ -59,13 +59,16 @@ export type SeekTarget = number | LogBoundary | Date;
 
 const closeTimeoutMsDefault = 10_000;
 /**
- * `close` spends at most this fraction of its timeout waiting for the functions that `run` has called. The consumer
- * needs the remaining time to leave its group.
+ * `close` spends at most this fraction of its timeout waiting for running record handlers. The consumer needs the
+ * remaining time to leave its group.
  */
 const finishTimeShare = 0.9;
 const batchRecordsDefault = 1_000;
 
-/** The latest records that a loop has received. They count as finished when the loop requests more records. */
+/**
+ * The latest records that a `for await` loop or `next` has given to the program. These records count as finished when
+ * the program requests more records.
+ */
 class UnfinishedRecords {
   readonly #fetcher: Fetcher;
   /**
@@ -96,9 +99,7 @@ class UnfinishedRecords {
     return record;
   }
 
-  /**
-   * Adds received records to `records`. If the method throws an error, `records` contains the records before the error.
-   */
+  /** Adds received records to `records`. If the method throws, the records already added stay in `records`. */
   takeInto(records: ConsumedRecord[], recordsMax: number): void {
     while (records.length < recordsMax) {
       const first = this.take();
@@ -143,8 +144,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   readonly #processors = new Map<RecordProcessor, Promise<void>>();
   readonly #unfinishedOfNext: UnfinishedRecords;
   /**
-   * Contains the last records of each loop that has ended. The consumer marks these records as finished when the
-   * program requests further records.
+   * Contains the last records of each `for await` loop that has ended. The consumer marks these records as finished
+   * when the program requests further records.
    */
   readonly #unfinished = new Set<UnfinishedRecords>();
   #starting: Promise<void> | undefined;
@@ -235,9 +236,9 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 
   /**
-   * Calls the function for each record, until the consumer is closed. With `until: 'end'`, `run` also ends after the
-   * last existing record. A record is finished when its function call has ended. If the function fails for a record,
-   * `run` fails with the same error, unless `retries` or `onFailed` is set.
+   * Calls `handle` for each record, until the consumer is closed. With `until: 'end'`, `run` also ends after the last
+   * existing record. A record is finished when its call of `handle` has ended. If `handle` fails for a record, `run`
+   * fails with the same error, unless `retries` or `onFailed` is set.
    */
   async run(handle: RecordFunction<Item>, options: RunOptions<Item> = {}): Promise<void> {
     await this.#start({});
@@ -327,7 +328,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     for (const partition of this.#find(names)) partition.resume();
   }
 
-  /** Closes the consumer within `timeoutMs`. After that, `run` no longer calls the program's function. */
+  /** Closes the consumer within `timeoutMs`. After that, `run` no longer calls the record handler. */
   close(options: ConsumerCloseOptions = {}): Promise<void> {
     this.#closing ??= this.#close(options);
     return this.#closing;

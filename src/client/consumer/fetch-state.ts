@@ -119,7 +119,7 @@ interface Outage {
 }
 
 /**
- * Time for which a new subscription must work before an outage ends. If the subscription fails earlier, the outage
+ * An outage ends when a new subscription has stayed open for this time. If the subscription fails earlier, the outage
  * continues.
  */
 const servedMsMin = 1_000;
@@ -273,7 +273,8 @@ export class PartitionFetchState {
     );
     const from = this.#from.offset;
     if (result.type === 'epoch-end') {
-      // If a new leader was elected after this query, the core must query the new leader too.
+      // Only the epoch of this query counts as checked. If the leader has changed since, the core queries the new
+      // leader too.
       this.#checkedEpoch = queriedEpoch;
       if (result.end !== undefined && result.end < from) this.#onLost(result.end, from, unread);
     } else if (from > result.end) this.#onLost(result.end, from, unread);
@@ -284,8 +285,8 @@ export class PartitionFetchState {
   }
 
   /**
-   * The log has lost the records from `from` to `to`. Reading restarts at the first unread record that still exists in
-   * the log.
+   * The log has lost the records from `from` to `to`. Reading restarts at `from`, or at `unread` if that offset is
+   * lower.
    */
   #onLost(from: Offset, to: Offset, unread: Offset): void {
     this.#restart(unread < from ? unread : from);
@@ -299,8 +300,8 @@ export class PartitionFetchState {
   }
 
   /**
-   * R2: the consumer always reports missing records. If the consumer reports them with an error, the next read
-   * continues after the missing records.
+   * R2: the consumer always reports missing records. If the report is an error, the program's next read continues after
+   * the missing records.
    */
   #onMissing(missing: MissingRecords): void {
     if (this.#rules.skipsMissing) this.#effects.push({ type: 'missed', missing });

@@ -137,7 +137,7 @@ export class Fetcher {
   }
 
   /**
-   * Adds received records of the current partition to `records`. Stops when the list has the length `recordsMax`, or
+   * Adds received records of the current partition to `records`. Stops when `records` has `recordsMax` elements, or
    * when the partition has reached its limit of `recordsPerTurn`. Throws the same errors as `take`.
    */
   takeMore(records: ConsumedRecord[], recordsMax: number): void {
@@ -253,7 +253,10 @@ export class Fetcher {
     if (typeof onMissing === 'function') onMissing(problem);
   }
 
-  /** Throws `problem` only if the option `onUndecodable` is `fail`. */
+  /**
+   * Handles an undecodable record. Throws `problem` if the option `onUndecodable` is `fail`, and otherwise logs a
+   * warning.
+   */
   onUndecodable(problem: OdradekError): void {
     const { onUndecodable } = this.#settings;
     if (onUndecodable === 'fail') throw problem;

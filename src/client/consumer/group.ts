@@ -1,7 +1,8 @@
 /**
  * The assignment of a consumer in a group. The consumer sends heartbeats even while the program works on records,
  * unless the event loop is blocked. Before the consumer releases a revoked partition, it waits until the program has
- * finished the records. Then the consumer commits their offsets. A rebalance therefore skips no record.
+ * finished the records that it has read from the partition. Then the consumer commits their offsets. A rebalance
+ * therefore skips no record.
  */
 import { assert, InvariantError } from '../../base/assert.ts';
 import {
@@ -141,7 +142,7 @@ export class GroupMembership {
 
   /**
    * Returns true if the member owns the partition, and false after the group has revoked it. The method compares
-   * objects, because a partition gets a new `place` object each time it is assigned.
+   * `place` by identity, because each assignment of a partition creates a new object.
    */
   isOwned(place: TopicPartition): boolean {
     return this.#isCurrent(place) && !this.#revoking.has(partitionKey(place));
@@ -321,7 +322,8 @@ export class GroupAssignment implements Assignment {
   }
 
   restart(places: readonly TopicPartition[], settled: Promise<void>): void {
-    // A revoked partition is removed too. Otherwise, the revocation would commit the records of the failed transaction.
+    // Also removes partitions that are being revoked. Otherwise, their revocation would commit the offsets of the
+    // failed transaction.
     const removed = places.filter((place) => this.#membership.isOwned(place) || this.#membership.isLeaving(place));
     if (removed.length === 0) return;
     this.#onChange({ added: [], removed });
@@ -372,8 +374,8 @@ export class GroupAssignment implements Assignment {
   }
 
   async #tryHeartbeat(): Promise<boolean> {
-    // The member waits for the response only until its session expires. After that, other members can get its
-    // partitions.
+    // The member waits for the response only until its session expires. After the session expires, the group can assign
+    // the partitions to other members.
     const sessionMs = this.#membership.sessionRemainingMs(this.#clock.monotonicMs());
     const timeoutMs = Math.min(this.#group.sessionMs / 2, sessionMs + 1);
     try {
@@ -414,7 +416,7 @@ export class GroupAssignment implements Assignment {
   }
 
   /**
-   * Returns true if the member must send the next heartbeat at once. This is necessary if its assignment or epoch has
+   * Sends one heartbeat. Returns true if the next one must follow at once: if the member's assignment or epoch has
    * changed, or if the coordinator did not answer the previous heartbeat.
    */
   async #heartbeat(options: CallOptions): Promise<boolean> {
@@ -452,7 +454,7 @@ export class GroupAssignment implements Assignment {
     // While the client was fetching the offsets, the group may have revoked some of these partitions. The consumer must
     // not read the revoked partitions.
     const owned = this.#ended.signal.aborted ? [] : places.filter((place) => this.#membership.isOwned(place));
-    // If the program was paused, the session may have expired, and another member may already own the partitions.
+    // If the process was suspended, the session may have expired, and another member may already own the partitions.
     const isExpired = this.#membership.isLost(this.#clock.monotonicMs());
     const mustWait = (place: TopicPartition): boolean => isExpired || unstable.has(partitionKey(place));
     const ready = owned.filter((place) => !mustWait(place));

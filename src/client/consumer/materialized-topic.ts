@@ -90,7 +90,7 @@ export class MaterializedTopic<Key = unknown, Value = unknown, LookupKey = Key>
     return () => this.#listeners.delete(listener);
   }
 
-  /** Waits until the map contains a written record. The argument is the result of `producer.send` for this record. */
+  /** Waits until the map contains a given record. Pass the result of `producer.send` for that record. */
   async until({ partition, offset }: WrittenPlace, options: CallOptions = {}): Promise<void> {
     if (offset === undefined) {
       const message = 'the offset of the record is unknown; write the record with acks set to all or leader';

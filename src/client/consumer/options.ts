@@ -1,5 +1,5 @@
 /**
- * Options of a consumer with their defaults and checks.
+ * Defines the options of a consumer and their defaults, and validates the options.
  */
 import { parseGroupId, type GroupId } from '../../base/ids.ts';
 import type { ConsumerSpec } from '../../wire/api/group-members.ts';
@@ -46,7 +46,7 @@ interface GroupOptions {
   /**
    * The consumer calls this function for partitions that it has lost unexpectedly. After `sessionMs` without
    * heartbeats, the group can reassign the partitions. After the reassignment, the group rejects this consumer's
-   * commits for these partitions. A failed transaction also causes this call, but in that case the consumer soon gets
+   * commits for these partitions. The consumer also calls this function after a failed transaction, but then soon gets
    * the partitions back.
    */
   readonly onLost?: (partitions: readonly PartitionName[]) => void;
@@ -72,7 +72,7 @@ const groupOptionNames = [
   'onLost',
 ] as const satisfies readonly (keyof GroupOptions)[];
 
-/** Returns the checked options for a consumer in a group, or undefined for a consumer without a group. */
+/** Returns the validated options for a consumer in a group, or undefined for a consumer without a group. */
 export function groupSettings(options: GroupOptions): GroupSettings | undefined {
   const { group, instanceId, sessionMs = 10_000, commitEveryMs = 5_000, assignor } = options;
   if (group === undefined) {

@@ -11,13 +11,13 @@ import { decompressRecords } from '../../record/decompress.ts';
 import { BatchHeader } from '../../record/header.ts';
 import type { FetchResult } from '../../wire/api/log-values.ts';
 
-/** Maximum number of unused entries at the start of the list in `UnfinishedOffsets`. */
+/** Maximum number of unused entries at the start of the list `#others` of `UnfinishedOffsets`. */
 const finishedOffsetsMax = 1_024;
 
 /**
  * The offsets of the records that the program has read but not finished. A program can finish its records in any order.
- * Most programs have only one unfinished record at a time. Its offset is in `#lowest`, and the list `#others` stays
- * empty.
+ * Most programs have only one unfinished record at a time. That record's offset is in `#lowest`, and the list `#others`
+ * stays empty.
  */
 export class UnfinishedOffsets {
   #lowest: number | undefined;
@@ -128,8 +128,8 @@ export class RecordBuffer {
   }
 
   /**
-   * Returns a cursor at the next record. The result is undefined if the buffer is empty, or if it has skipped
-   * unreadable records. The caller must call `takeProblem` to find out which of the two has happened.
+   * Returns a cursor at the next record. The result is undefined if the buffer is empty, or if the buffer has just
+   * skipped unreadable records. Only in the second case does `takeProblem` return a problem.
    */
   takeNext(): RecordCursor | undefined {
     for (;;) {

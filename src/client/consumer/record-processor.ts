@@ -1,6 +1,6 @@
 /**
- * Calls a function of the program for each record. `OrderedScheduler` decides when the processing of a record can
- * start. `RecordProcessor` takes the records, calls the function, and retries failed calls.
+ * Calls the program's record handler for each record. `OrderedScheduler` decides when the processing of a record can
+ * start. `RecordProcessor` takes the records, calls the handler, and retries failed calls.
  */
 import { assert } from '../../base/assert.ts';
 import { Deadline } from '../deadline.ts';
@@ -82,7 +82,7 @@ export interface RunOptions<Record = ConsumedRecord> {
    * Default: `partition`.
    */
   readonly orderBy?: 'partition' | 'key' | 'nothing';
-  /** Number of additional attempts for a record after the function has failed. Default: 0. */
+  /** Number of additional attempts for a record after the record handler has failed. Default: 0. */
   readonly retries?: number;
   /** Delay before the first retry. The delay doubles with each retry. Default: 100 ms. */
   readonly retryPauseMs?: number;
@@ -99,7 +99,7 @@ export interface RunOptions<Record = ConsumedRecord> {
 export interface RunContext {
   /**
    * The signal fires when `run` is aborted or the consumer must close at once. After that, the consumer no longer needs
-   * the result of the function.
+   * the result of the record handler.
    */
   readonly signal: AbortSignal;
   /** Number of the attempt to process this record, starting at 1. */
@@ -158,7 +158,7 @@ export class RecordProcessor {
     this.#onFinished?.();
   }
 
-  /** Stops `run`, and also aborts the signal that was passed to the running functions. */
+  /** Stops `run`, and also aborts the signal that was passed to the running record handlers. */
   abort(): void {
     this.#aborted.abort();
     this.stop();
@@ -221,7 +221,7 @@ export class RecordProcessor {
     }
   }
 
-  /** Calls the function of the program for one record, and retries failed calls. The promise never rejects. */
+  /** Calls the program's record handler for one record, and retries failed calls. The promise never rejects. */
   async #process(item: Item): Promise<void> {
     const { record, partition } = item;
     if (partition.isRevoked) return;
@@ -250,7 +250,7 @@ export class RecordProcessor {
     this.#unfinished.delete(item);
   }
 
-  /** Puts the unfinished records back into their partitions, so that the program reads them again. */
+  /** Puts the unfinished records back into the buffers of their partitions, so that the program reads them again. */
   #returnUnfinished(): void {
     const items = [...this.#unfinished];
     for (const partition of new Set(items.map((item) => item.partition)))

@@ -69,8 +69,8 @@ export class ConsumedRecord<Key = unknown, Value = unknown> {
   }
 
   /**
-   * Returns true if the partition had this `place` object when the consumer read the record. A partition gets a new
-   * `place` object each time it is assigned.
+   * Returns true if the consumer read the record during the assignment that `place` identifies. Each assignment of a
+   * partition creates a new `place` object.
    */
   isFrom(place: TopicPartition): boolean {
     return this.#source.place === place;

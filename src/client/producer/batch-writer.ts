@@ -34,7 +34,7 @@ interface ProducerIdentity {
 export class BatchWriter {
   readonly #client: ClientContext;
   readonly #streams = new Map<string, ProduceStream>();
-  /** The attempts to send a batch that have no outcome yet. */
+  /** The send attempts that are still in progress. */
   readonly #sends = new Set<Promise<AttemptOutcome>>();
   #producer: ProducerIdentity | undefined;
   #needsNewestId = false;
@@ -58,8 +58,8 @@ export class BatchWriter {
         // If the outcome is unknown, a delayed request may still deliver this batch. The writer continues with the next
         // epoch, so that the partition rejects the delayed batch.
         this.#producer = epoch < producerEpochMax ? { id, epoch: epoch + 1, sequences: new Map() } : undefined;
-        // After a sequence error, the writer needs a new producer id: the partition has evicted this producer, or has
-        // lost its earlier batches.
+        // After a sequence error, the writer needs a new producer id: the partition has evicted this producer's state,
+        // or has lost this producer's earlier batches.
         const needsNewId = sequenceErrors.some((name) => error instanceof OdradekError && error.code === name);
         if (!needsNewId || time.findExpiry() !== undefined) throw error;
         this.#producer = undefined;
@@ -103,7 +103,8 @@ export class BatchWriter {
       metadata.onLeaderHint(place, outcome.type === 'refused' ? outcome.problem.leader : undefined);
       return refused(errorOfAttempt(outcome, place));
     };
-    // The partition detects duplicates, so the writer retries a batch even if a leader may already have written it.
+    // The writer retries a batch even if a leader may already have written it. This is safe because the partition
+    // detects duplicates.
     const isRetriable = ({ retriable, mayHaveHappened }: OdradekError): boolean => retriable || mayHaveHappened;
     return caller.repeat({ attempt, isRetriable, nodeCount: () => 1 }, time);
   }

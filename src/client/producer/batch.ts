@@ -140,10 +140,9 @@ export class ProducerBatch implements ClosedBatch {
   }
 
   /**
-   * Removes all references from the batch to the promises of its callers. The garbage collector soon moves a batch to
-   * the old generation of the heap. If the batch still referred to the promises, the garbage collector would have to
-   * copy all of them. Without this method, garbage collection took half of the CPU time in a program that awaits each
-   * record.
+   * Removes all references from the batch to the promises of its callers. A batch soon moves to the old generation of
+   * the heap. Its references would keep the promises alive, so the garbage collector would have to copy them. Without
+   * this method, garbage collection took half of the CPU time in a program that awaits each record.
    */
   #removeCallers() {
     const removed = { resolves: this.#resolves, positions: this.#positions, runs: this.#groupRuns };
@@ -204,8 +203,8 @@ export class SendManyProgress {
   }
 
   /**
-   * Adds the latest record of `batch`. If it is the only record in the batch, the method returns the partition.
-   * Otherwise, it returns undefined.
+   * Counts the latest record of `batch`. Returns the batch's partition if the batch has only this record, and undefined
+   * otherwise.
    */
   add(batch: ProducerBatch): number | undefined {
     this.#added += 1;
@@ -238,7 +237,9 @@ export class SendManyProgress {
     this.#problem ??= problem;
   }
 
-  /** Returns the number of records, or throws an error if a record has failed. */
+  /**
+   * Waits for the outcomes of all records. Returns the number of records, or throws an error if a record has failed.
+   */
   async waitUntilSettled(): Promise<number> {
     const count = await this.time.waitFor({
       check: () => (this.isSettled ? this.#written : undefined),
@@ -258,7 +259,7 @@ export class SendManyProgress {
     return new OdradekError({
       code: cause?.code ?? 'time-over',
       message: `${written} of ${this.#added} records were acknowledged, and ${mayBeWritten} more may have been written: ${why}`,
-      // Acknowledged records also count here, because a repeated `sendMany` call would write them twice.
+      // Acknowledged records also set `mayHaveHappened`, because a repeated `sendMany` call would write them twice.
       mayHaveHappened: written + mayBeWritten > 0,
       facts: { written, mayBeWritten, notWritten: this.#notWritten },
       cause,

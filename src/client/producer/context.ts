@@ -75,8 +75,8 @@ export class ProducerMemory {
 }
 
 /**
- * Limits how many results of `send` the producer delivers in one turn of the event loop. The limit is the total size of
- * their records. Further results wait for the next turn.
+ * Limits the total size of the records whose `send` results the program gets in one turn of the event loop. Further
+ * results wait for the next turn.
  */
 const notifiedPerTurnBytesMax = 256 * 1024;
 /** Maximum delay of a result. After this time, the limit `notifiedPerTurnBytesMax` does not apply to the result. */
@@ -88,9 +88,9 @@ interface PendingResult {
 }
 
 /**
- * Limits the results that the program gets in one turn of the event loop. A program usually sends a new record when it
- * gets a result. But the client transmits the new records only at the end of the turn. So with too many results in one
- * turn, the broker would be idle while the program adds new records.
+ * Limits the `send` results that the program gets in one turn of the event loop. A program usually sends a new record
+ * when it gets a result. But the client transmits the new records only at the end of the turn. So with too many results
+ * in one turn, the broker would be idle while the program adds new records.
  */
 export class ResultNotifier {
   readonly #clock: Pick<Clock, 'callSoon' | 'monotonicMs'>;
@@ -159,9 +159,9 @@ export async function requestProducerId(
 }
 
 /**
- * Size limits of a new batch, as fractions of `batchBytes`. The index is the number of other unsettled batches. Smaller
- * batches let the program and the broker work at the same time. With only one large batch, the program and the broker
- * would wait for each other.
+ * Size limits of a new batch, as fractions of `batchBytes`. The array index is the number of other unsettled batches.
+ * Smaller batches let the program and the broker work at the same time. With only one large batch, the program and the
+ * broker would wait for each other.
  */
 const fullShares = [1 / 4, 1 / 4, 1 / 2] as const;
 /** Maximum number of unused encoders that the producer keeps. Each encoder keeps the memory of its largest batch. */
@@ -259,7 +259,7 @@ export class ProducerContext {
 
   /**
    * Passes the producer id to a partition. All partitions of a producer use the same id. `oldId` is an id that the
-   * partition has rejected. If the producer still uses `oldId`, it first requests a new id.
+   * partition's leader has rejected. If the producer still uses `oldId`, the method first requests a new id.
    */
   requestProducerId(partition: ActivePartition, oldId?: number): void {
     if (oldId !== undefined && oldId === this.#latestId) this.#producerId = undefined;

@@ -249,7 +249,7 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
     }
     // Some errors are final, such as an invalid batch or a missing permission: no broker will accept the batch. After a
     // final error, the first batch in the queue fails at once. A later batch is sent again, because it must not fail
-    // before the first.
+    // before the first batch.
     if (at === 0 && error !== undefined && isFinal(error)) return this.#failFirst('refused');
     if (at === 0) this.#failuresInARow += 1;
     this.#notBeforeMs = nowMs + this.#options.pauseMs(Math.max(1, this.#failuresInARow));
@@ -284,15 +284,15 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
   }
 
   /**
-   * The partition does not know this producer. Either it has evicted the producer to make room for others, or it has
-   * lost some of the producer's batches.
+   * The partition does not know this producer. The partition has either evicted the producer to make room for others,
+   * or lost some of the producer's batches.
    */
   #onUnknownProducer({ unresolved, baseSequence }: Entry<Batch>): void {
     // An earlier attempt may have written the batch. A retry with another sequence number could write it twice, so the
     // batch fails.
     if (unresolved.size > 0) this.#failFirst('refused');
     // When the new epoch has started, the broker rejects delayed requests with the old epoch. If the partition has
-    // evicted the producer id, it also rejects the new epoch, and the client requests a new id.
+    // evicted the producer id, the broker also rejects the new epoch. The client then requests a new id.
     else if (baseSequence > 0) this.#startNewEpoch();
     else this.#renewProducer();
   }
@@ -390,8 +390,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
   #sequenceFor(at: number, entry: Entry<Batch>): number {
     if (entry.numbering === this.#numbering && entry.unresolved.size > 0) return entry.baseSequence;
     const before = this.#queue[at - 1];
-    // The sequence numbers continue after the previous batch in the queue. If there is no previous batch, or if it is
-    // certainly written, the numbers continue at `#nextSequence`.
+    // The sequence numbers continue after the previous batch in the queue. If there is no previous batch, or if that
+    // batch is certainly written, the numbers continue at `#nextSequence`.
     if (before !== undefined && before.position > this.#lastWrittenPosition) return nextSequenceAfter(before);
     if (this.#nextSequence === undefined) this.#startNewEpoch();
     return this.#nextSequence ?? 0;

@@ -44,8 +44,8 @@ export interface ProducerOptions {
   readonly partitioner?: Partitioner;
   /**
    * Maximum time for which the producer waits for more records before it sends a batch. The producer waits only while
-   * other batches of the same partition are in flight. So a program that awaits each record has no delay. Default: 5
-   * ms.
+   * other batches of the same partition are in flight. So there is no delay if a program awaits each `send` before the
+   * next one. Default: 5 ms.
    */
   readonly lingerMs?: number;
   /**
@@ -57,8 +57,8 @@ export interface ProducerOptions {
   /** Maximum size of a record. Each topic has an additional limit: `max.message.bytes`. Default: 1 MiB. */
   readonly recordBytesMax?: number;
   /**
-   * Maximum size of all unacknowledged records. At this limit, `send` fails. `sendMany` and streams start to wait at
-   * three quarters of this limit, so that `send` can still add records. Default: 64 MiB.
+   * Maximum total size of all unacknowledged records. At this limit, `send` fails. `sendMany` and streams start to wait
+   * at three quarters of this limit, so that `send` can still add records. Default: 64 MiB.
    */
   readonly bufferedBytesMax?: number;
   /**
@@ -130,8 +130,8 @@ function invalid(message: string): OdradekError {
 }
 
 /**
- * Returns the partition that the program has chosen for the record. If the program forwards a consumed record, the
- * function ignores the record's original partition.
+ * Returns the partition that the program has chosen for the record. Returns undefined for a `ConsumedRecord`, because
+ * its `partition` is the partition that it was read from.
  */
 export function requestedPartition(record: RecordToSend): number | undefined {
   const { partition } = record;

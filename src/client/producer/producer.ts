@@ -21,11 +21,11 @@ import { producerSettings, type ProducerOptions } from './options.ts';
 import { TopicSender } from './sender.ts';
 
 const closeTimeoutMsDefault = 10_000;
-/** After this number of bytes, `sendMany` lets the event loop handle other events. */
+/** Each time `sendMany` has added this many bytes, it lets the event loop handle other events. */
 const appendedPerTurnBytesMax = 1024 * 1024;
 /**
- * Maximum number of records that wait in the stream. At this limit, the stream pauses its source until the producer has
- * taken some records.
+ * Maximum number of records that wait in the stream that `writable` returns. At this limit, the stream pauses its
+ * source until the producer has taken some records.
  */
 const streamRecordsMax = 1_024;
 
@@ -133,8 +133,8 @@ export class Producer implements ClientMember, AsyncDisposable {
       else await this.#appendAll(sender, records, group);
     } catch (problem) {
       if (!(problem instanceof OdradekError)) {
-        // The iterable of the program has thrown an error. The producer sends the records that it got before the error,
-        // and then throws the same error.
+        // The `records` iterable has thrown an error. `sendMany` waits until the earlier records are settled, and then
+        // rethrows the error.
         await group.waitUntilSettled().catch(() => {});
         throw problem;
       }

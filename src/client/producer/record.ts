@@ -1,6 +1,6 @@
 /**
- * Checks the records that a program sends. TypeScript detects fields of the wrong type, but a program in JavaScript can
- * pass them. The code in this file runs for every record.
+ * Checks the records that a program sends. TypeScript detects fields of the wrong type, but a JavaScript program can
+ * still pass such fields. The code in this file runs for every record.
  */
 import type { FieldToWrite, NewHeader, NewRecord } from '../../record/new-record.ts';
 import { describeValue, OdradekError } from '../errors.ts';
@@ -8,7 +8,7 @@ import { checkRecord, headerList, type RecordToSend } from '../topic.ts';
 
 export type ScratchRecord = { -readonly [Name in keyof NewRecord]: NewRecord[Name] };
 
-/** Copies the fields of the record into `target`, so that the caller can use one object for all records. */
+/** Copies the fields of the record into `target`, so that the caller can reuse `target` for all records. */
 export function readRecord(
   topic: string,
   given: RecordToSend,

@@ -299,7 +299,7 @@ class PartitionSender {
     const { topic, partition } = this.#place;
     const halves = batch.halve(() => this.#context.takeEncoder());
     if (batch.mayReuseEncoder) this.#context.returnEncoder(batch.encoder);
-    // Two new batches replace the split batch, so the number of batches increases by one.
+    // The two halves replace the original batch, so the number of batches increases by one.
     this.appendQueue.onBatchOpened();
     this.#context.onHalved(batch, halves);
     this.#memoryBytesMax = Math.min(this.#memoryBytesMax, halves[0].memoryBytes);
@@ -365,7 +365,7 @@ export class TopicSender {
     this.#partitioner = new StickyPartitioner(context.client.random, partitions.length, hasLeader);
   }
 
-  /** Throws an error if the producer cannot send the record. */
+  /** Adds the record to a batch and returns the batch. Throws an error if the producer cannot send the record. */
   append(given: RecordToSend): ProducerBatch {
     if (this.#ended !== undefined) throw this.#ended;
     const record = readRecord(this.#name, given, this.#context, this.#record);

@@ -49,7 +49,7 @@ export class ProduceStream {
     this.#acks = acks;
   }
 
-  /** The stream never calls `onEnd` before `send` returns. */
+  /** Sends or queues the request. `onEnd` is never called before `send` returns. */
   send(request: ProduceRequest): void {
     const stream = (this.#stream ??= this.#open());
     if (this.#unsent.length > 0 || stream.creditBytes <= 0) this.#unsent.push(request);

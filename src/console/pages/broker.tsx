@@ -58,7 +58,10 @@ const columns: readonly Column<PartitionLog>[] = [
 ];
 
 const refreshMsMin = 10_000;
-/** A long list is loaded less often, so that many open pages do not slow down the node. */
+/**
+ * Refresh interval per log in the list. A long list is loaded less often, so that many open pages do not slow down the
+ * node.
+ */
 const refreshMsPerLog = 60;
 
 function refreshMsOf({ brokers = [] }: LogDirs): number {

@@ -92,7 +92,10 @@ export function GroupTable({ groups, whenEmpty }: GroupTableProps): JSX.Element 
 }
 
 const refreshMsMin = 10_000;
-/** A long list is loaded less often, so that many open pages do not slow down the node. */
+/**
+ * Refresh interval per group in the list. A long list is loaded less often, so that many open pages do not slow down
+ * the node.
+ */
 const refreshMsPerGroup = 12;
 
 export function GroupsPage(): JSX.Element {

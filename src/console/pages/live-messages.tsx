@@ -15,7 +15,10 @@ const paintMs = 250;
 /** When the user produces a message, the stream delivers it. So the page does not need to reload. */
 const ignore = (): void => undefined;
 
-/** Follows the topic. A hidden tab closes its stream, and loads the missing messages when it becomes visible again. */
+/**
+ * Shows new messages as they arrive. A hidden tab closes its stream, and loads the missing messages when it becomes
+ * visible again.
+ */
 export function LiveMessages({ topic, view }: ViewProps): JSX.Element {
   const { messages, error } = useLiveMessages(topic.name, view);
   const [paused, setPaused] = useState<readonly Message[]>();
@@ -101,7 +104,7 @@ function idOf({ partition, offset }: Message): string {
   return `${partition}-${offset}`;
 }
 
-/** After a pause, the stream begins at the time of the newest message on the page. */
+/** When a hidden tab becomes visible again, the new stream begins at the time of the newest message on the page. */
 function continueAfter(newest: Message | undefined): object {
   return newest === undefined ? {} : { fromLast: undefined, fromTime: new Date(newest.timestampMs).toISOString() };
 }

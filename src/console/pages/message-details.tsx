@@ -109,7 +109,10 @@ function protobufOf(value: Payload): string | undefined {
   return isOnlyText ? undefined : decodeProtobuf(bytesOf(value));
 }
 
-/** Returns true if the user can copy the value. Protobuf messages and other binary data are not readable as text. */
+/**
+ * Returns true if the page offers to copy the value. Only text can be copied, not protobuf messages or other binary
+ * data.
+ */
 function isCopied(value: Payload): boolean {
   const first = (Object.keys(formats) as FormatName[]).find((name) => formats[name].render(value) !== undefined);
   return 'text' in value && first !== 'protobuf';

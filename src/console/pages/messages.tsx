@@ -97,7 +97,10 @@ function ViewForm({ topic, view }: { readonly topic: Topic; readonly view: Messa
   );
 }
 
-/** The button does not need to start the search. The search already starts when the search field loses the focus. */
+/**
+ * Focuses the search field if it is empty. The Search button does nothing else, because a search already starts when
+ * the field loses the focus.
+ */
 function focusEmptySearch({ currentTarget }: { readonly currentTarget: HTMLButtonElement }): void {
   const field = currentTarget.form?.querySelector<HTMLInputElement>('input[type=search]');
   if (field?.value === '') field.focus();

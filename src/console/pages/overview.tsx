@@ -39,8 +39,8 @@ export function OverviewPage(): JSX.Element {
   const { health } = useConsole();
   const revision = useMetadataRevision();
   const denial = isPermissionDenied(health.error) ? health.error.message : undefined;
-  // The page loads the cluster again when the findings change. Other changes of the metadata can be frequent, so the
-  // page checks for a new metadata revision only every 20 s.
+  // The page reloads the cluster state when the health findings change. Other changes of the metadata can be frequent,
+  // so the page checks for a new metadata revision only every 20 s.
   const findings = health.value?.findings?.map(({ code, subjectCount }) => `${code} ${subjectCount}`).join() ?? '';
   const last = useRef<{ readonly version: string; readonly state: ClusterState }>(undefined);
   const load = async (signal: AbortSignal): Promise<ClusterState> => {
@@ -165,7 +165,7 @@ interface ClusterFactsProps {
 
 function ClusterFacts({ cluster, leaderId }: ClusterFactsProps): JSX.Element {
   const count = (value: number | undefined): string => formatCount(int(value));
-  // Only the leader of the quorum writes failures of brokers to the metadata.
+  // Without a quorum leader, the metadata does not record broker failures.
   const note = leaderId === undefined ? ' (can be outdated)' : '';
   return (
     <Facts

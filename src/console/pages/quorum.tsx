@@ -108,7 +108,7 @@ export function QuorumPage(): JSX.Element {
   );
 }
 
-/** Shows the last change of the leader since the user has opened the page. */
+/** Shows the latest leader change that happened while the page was open. */
 function LeaderChange({ leaderId }: { readonly leaderId: number | undefined }): JSX.Element | null {
   const [text, setText] = useState('');
   const last = useRef(leaderId);

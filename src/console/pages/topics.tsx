@@ -33,8 +33,8 @@ const partitionsWithSizeMax = 2000;
 
 const sizesMsMin = 60_000;
 /**
- * The response lists every replica, so it is large in a cluster with many partitions. The interval between two requests
- * for the sizes therefore grows with the number of partitions.
+ * The response with the log sizes lists every replica, so it is large in a cluster with many partitions. The interval
+ * between two such requests therefore grows with the number of partitions.
  */
 const sizesMsPerPartition = 300;
 

@@ -15,7 +15,7 @@ import {
   topicUuid,
 } from '../schema.ts';
 
-/** If the client did not request the allowed operations, their bit field has this value. */
+/** The value of `authorizedOperations` if the client did not request that field. */
 const notRequested = -(2 ** 31);
 
 const assignment = {

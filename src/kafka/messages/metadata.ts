@@ -1,7 +1,7 @@
 /** Messages that tell a client the versions, brokers, topics and partitions of the cluster. */
 import { array, bool, defineApi, int16, int32, int32s, int64, int8, string, struct, topicUuid } from '../schema.ts';
 
-/** If the client did not request the allowed operations, their bit field has this value. */
+/** The value of a field such as `topicAuthorizedOperations` if the client did not request that field. */
 const notRequested = -(2 ** 31);
 
 export const apiVersionsApi = defineApi({

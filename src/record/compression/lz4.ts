@@ -22,7 +22,10 @@ export function lz4BlockBytesMax(sourceBytes: number): number {
   return sourceBytes + Math.ceil(sourceBytes / 255) + 16;
 }
 
-/** Compresses one block into a target, which must have space for the maximum compressed size (`lz4BlockBytesMax`). */
+/**
+ * Compresses one block into a target buffer, which must have space for the maximum compressed size
+ * (`lz4BlockBytesMax`).
+ */
 export class Lz4BlockWriter implements MatchSink {
   readonly #source: Uint8Array;
   readonly #target: Uint8Array;

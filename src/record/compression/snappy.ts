@@ -17,8 +17,8 @@ import { DecompressedBytes, type DecompressProblem } from './output.ts';
 
 const tag = { literal: 0, nearCopy: 1, copy: 2 };
 /**
- * A literal stores its length minus 1. If this number is below the limit, it fits into the first byte of the element.
- * Otherwise, it is in the next 1 to 4 bytes.
+ * A literal stores its length minus 1. If this number is below `longLiteral`, it fits into the first byte of the
+ * element. Otherwise, it is in the next 1 to 4 bytes.
  */
 const longLiteral = 60;
 const copyBytesMax = 64;

@@ -60,10 +60,10 @@ function caught(decompress: () => Uint8Array): Result<Uint8Array, DecompressProb
 
 // Zstandard as WebAssembly, for older releases of Node.js.
 //
-// This codec uses only the WebAssembly file of the package, because the JavaScript code of the package does not limit
-// the decompressed size. The functions of the WebAssembly file have one-letter names, and a different version of the
-// package can use different letters. `package.json` therefore requires an exact version, and `codecs.ts` tests the
-// codec before its first use.
+// This codec uses only the WebAssembly file of `@bokuweb/zstd-wasm`, because the JavaScript code of that package does
+// not limit the decompressed size. The functions of the WebAssembly file have one-letter names, and a different version
+// of the package can use different letters. `package.json` therefore requires an exact version, and `codecs.ts` tests
+// the codec before its first use.
 
 type Call = (...numbers: readonly number[]) => number;
 
@@ -93,7 +93,7 @@ const targetGrowth = 4;
 /** The error code of `ZSTD_decompress` when the target is too small. */
 const targetTooSmall = 70;
 
-/** Throws an error if the package `@bokuweb/zstd-wasm` is not installed. */
+/** Loads the WebAssembly codec. Throws an error if the package `@bokuweb/zstd-wasm` is not installed. */
 export function loadZstdWasm(): CodecRoutines {
   const entry = createRequire(import.meta.url).resolve('@bokuweb/zstd-wasm');
   const binary = readFileSync(entry.replace(/index\.node\.js$/, 'zstd.wasm'));

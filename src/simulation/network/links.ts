@@ -1,6 +1,6 @@
 /**
- * Network links between machines, one for each direction. A cut or clogged link keeps the sent bytes, as TCP does, and
- * delivers them when the link opens again. A link never loses or reorders bytes.
+ * Network links between machines, one for each direction. A link that is cut or temporarily blocked (clogged) keeps the
+ * sent bytes, as TCP does, and delivers them when the link opens again. A link never loses or reorders bytes.
  */
 import { assert } from '../../base/assert.ts';
 import type { SimulatedRandom } from '../random.ts';

@@ -25,8 +25,8 @@ const firstPickedPort = 32_768;
 /** The stream of a closed channel. It drops all messages. */
 const voidStream: OpenedStream = { creditBytes: 0, send() {}, release() {}, end() {}, reset() {} };
 /**
- * A process gets this stream if it has ended earlier in the same turn. The stream drops all messages. Like every new
- * stream, it has credit, because the remaining code of the turn may expect credit for its first message.
+ * `open` returns this stream if the process has ended earlier in the same turn. The stream drops all messages. Like
+ * every new stream, it has credit, because the remaining code of the turn may expect credit for its first message.
  */
 const deadStream: OpenedStream = { ...voidStream, creditBytes: 1 };
 

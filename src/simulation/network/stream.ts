@@ -77,7 +77,7 @@ export class StreamSide implements OpenedStream, AcceptedStream {
     if (!this.#mayAct('send')) return;
     assert(this.#creditBytes > 0, 'a stream must have flow-control credit to send a message', { stream: this.name });
     assert(!this.#hasEnded, 'a stream must not send messages after its half-close', { stream: this.name });
-    // The stream sends a copy, because a later change of the bytes must not affect another process.
+    // The stream sends a copy, so that the sender and the receiver do not share memory.
     const bytes = joined(ownedParts);
     this.#creditBytes -= bytes.length;
     this.outgoing.send({ type: 'message', bytes });
@@ -193,7 +193,8 @@ export class StreamSide implements OpenedStream, AcceptedStream {
     const { world, processName } = this.incarnation;
     if (bytes.length > this.#limits.messageBytesMax) {
       const tooLarge = messageTooLarge(bytes.length, this.#limits.messageBytesMax);
-      // An acceptor closes the stream with the error. An opener cannot send a status, so it cancels the stream.
+      // The server side (acceptor) closes the stream with the error. The client side cannot send a status, so it
+      // cancels the stream.
       this.breakOff(tooLarge, this.#role === 'acceptor' ? tooLarge : statusOf('cancelled', 'the stream was reset'));
       return;
     }

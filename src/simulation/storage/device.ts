@@ -7,7 +7,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { SimulatedRandom } from '../random.ts';
 import type { DiskLatency } from './faults.ts';
 
-/** The device can reach this limit only because of a bug in the program. */
+/** Only a bug in the simulated program can cause this many concurrent operations. */
 const operationsInFlightMax = 100_000;
 
 export interface DeviceOptions<Fault extends string> {

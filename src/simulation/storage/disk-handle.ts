@@ -92,9 +92,8 @@ export class SimulatedOpenFile implements DiskFile {
   }
 
   async writeDurably(position: number, ownedParts: readonly Uint8Array[]): Promise<void> {
-    // The simulation uses `sync` here, which also makes earlier writes durable. On a real disk, a durable write does
-    // not flush earlier writes. The simulated and the real disk therefore behave the same only if all earlier writes
-    // are already durable.
+    // This method uses `sync`, which also flushes earlier writes. A durable write on a real disk does not flush them.
+    // The assertion ensures that no unsynced writes exist, so both disks behave the same.
     assert(this.#stored.isSynced, 'the file must have no other unsynced writes', { path: this.path });
     await this.write(position, ownedParts);
     await this.sync();

@@ -77,7 +77,10 @@ export class SimulatedDisk {
     this.#device.unstick();
   }
 
-  /** The next matching operation fails with `io`. A failed sync can drop changes that were not durable yet. */
+  /**
+   * Makes the next matching operation fail with the error `io`. A failed sync can drop changes that were not durable
+   * yet.
+   */
   failNext(kind: DiskOperationKind, concerns: (path: string) => boolean = () => true): void {
     this.#failNext.push({ kind, concerns });
   }

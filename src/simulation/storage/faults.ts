@@ -1,6 +1,6 @@
 /**
  * Settings for the faults of simulated disks and key-value stores, with probabilities from 0 to 1. With the default
- * settings, operations never fail, but a power failure always drops some unsynced data, as on a real disk.
+ * settings, operations never fail, but a power failure can still drop unsynced data, as on a real disk.
  */
 
 /** The kind `folder` includes all operations on names, such as renames and deletions. */
@@ -76,14 +76,14 @@ export const diskFaults = [
 ] as const;
 export type DiskFault = (typeof diskFaults)[number];
 
-/** The kind `sync` stands for a batch that is written with the option `sync`. */
+/** The kind `sync` stands for a write batch with the option `sync`. */
 export type StoreOperationKind = 'read' | 'write' | 'sync';
 
 export interface StoreSettings {
   readonly latency: Readonly<Record<StoreOperationKind, DiskLatency>>;
   /**
-   * Probability that an operation fails. After a failed batch, the store accepts no more batches until it is opened
-   * again.
+   * Probability that an operation fails. After a write batch has failed, the store rejects all writes until it is
+   * opened again.
    */
   readonly fails: Readonly<Record<StoreOperationKind, number>>;
   /** Probability that a read permanently flips a bit in the store. */

@@ -117,7 +117,10 @@ export class SimulatedDiskFile {
     );
   }
 
-  /** Randomly drops changes that the sync should have made durable. The dropped changes are still visible to reads. */
+  /**
+   * Simulates a failed sync: randomly drops changes that it should have made durable. The dropped changes are still
+   * visible to reads.
+   */
   syncFailed(mark: number, device: SimulatedDevice<DiskFault>, { failedSyncDrops }: DiskSettings): void {
     for (const change of this.#takeUpTo(mark)) {
       if (device.chance(failedSyncDrops)) device.onFault('disk sync failed and dropped a change');
@@ -141,7 +144,9 @@ export class SimulatedDiskFile {
     );
   }
 
-  /** The flipped bit is visible to reads, unless a newer unsynced write has changed that byte. */
+  /**
+   * Flips a bit in the durable content. Reads see the flipped bit, unless a newer unsynced write has changed that byte.
+   */
   flipBit(position: number, bit: number): void {
     const isClean = this.#seen.borrowedView()[position] === this.#durable.borrowedView()[position];
     this.#durable.flipBit(position, bit);

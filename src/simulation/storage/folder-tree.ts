@@ -110,8 +110,8 @@ export class SimulatedDiskTree {
     for (const edit of this.#journal) if (edit.sequence <= mark) edit.unsyncedFolders.delete(folder);
     const durable = new Set<Edit>();
     const settledNames = new EntryNames();
-    // If an edit is durable, all previous edits of the same name are also durable. The loop therefore begins with the
-    // latest edit.
+    // If an edit is durable, all previous edits of the same name are also durable. To find these previous edits, the
+    // loop goes from the newest edit to the oldest.
     for (const edit of this.#journal.toReversed()) {
       if (edit.unsyncedFolders.size > 0 && !settledNames.hasAnyOf(edit)) continue;
       settledNames.add(edit);

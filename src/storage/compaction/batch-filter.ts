@@ -50,7 +50,8 @@ const messageBatchBytesMax = 8 * 1024 * 1024 - 64 * 1024;
 /**
  * Returns the maximum size of a batch after filtering. A batch can grow although it loses records, because the producer
  * may compress better than the broker. `groupBytes` is the size of the original segments that become one segment. Each
- * batch may use only its proportional share of `segmentBytesLimit`, so the compacted segment cannot exceed this limit.
+ * batch may use only its proportional share of `segmentBytesLimit`, so that the compacted segment cannot exceed this
+ * limit.
  */
 export function filteredBytesMax(batchBytes: number, groupBytes: number): number {
   const shareBytes = Math.floor(batchBytes * (segmentBytesLimit / groupBytes));
@@ -151,8 +152,8 @@ export class MarkerFilter {
   }
 
   /**
-   * A compaction pass reads some segments twice. It copies the filter before the first read, so that the second read
-   * starts with the same state.
+   * A compaction pass reads some segments twice. The pass copies the filter before the first read, so that the second
+   * read starts with the same state.
    */
   copy(): MarkerFilter {
     return new MarkerFilter(this.#rules, this.#withBatches);
@@ -173,8 +174,8 @@ export class MarkerFilter {
 
 // Compaction replaces removed batches by a placeholder batch, which covers their offsets but has no records. A
 // placeholder batch covers only one leader epoch, because replicas compare their logs by epochs. A placeholder batch
-// also never extends beyond the end of an original segment. The reason is that a crash can leave the log with a mix of
-// original and compacted segments. The offsets of these segments must have no overlaps and no gaps.
+// also never extends beyond the end of an original segment. A crash can leave a mix of original and compacted segments,
+// and their offsets must still have no overlaps and no gaps.
 
 interface PlaceholderRun extends PlaceholderRange {
   /** If an earlier compaction has already written the same placeholder batch, this field holds its bytes. */

@@ -206,8 +206,8 @@ export class LogCompaction {
     const tombstones = new TombstonePlaces(segments.compactionPasses, upTo);
     const { tombstonesBelow } = plan;
     // After a restart, the broker loads a producer snapshot and replays the log from the offset of the snapshot. A
-    // transaction can be open in the snapshot. Compaction must keep its marker, or the transaction would stay open
-    // after the replay.
+    // transaction can be open in the snapshot. Compaction must keep the marker of that transaction, or the transaction
+    // would stay open after the replay.
     const replayedFrom = await oldestSnapshotOffset(folder, segments.localLogStartOffset);
     const below = offset(Math.min(tombstonesBelow, replayedFrom ?? tombstonesBelow));
     const filter: CompactionFilter = {
@@ -238,7 +238,8 @@ export class LogCompaction {
       total.bytesBefore += sizeOf(group);
       total.bytesAfter += summary.sizeBytes;
     }
-    // The tombstones of this pass must stay, because an unchanged oversized batch can contain records that they delete.
+    // An oversized batch stays unchanged, so it can still contain deleted records. In that case, the tombstones of this
+    // pass must not expire.
     const finished = {
       upTo,
       atMs: request.nowMs,
@@ -262,7 +263,8 @@ export class LogCompaction {
     throttle: ReadThrottle,
   ): Promise<Offset | Interruption> {
     const decompression = new DecompressionThrottle(throttle);
-    // `upTo` can be within a batch. The reader omits that batch, so the next pass must start at its base offset.
+    // `upTo` can be within a batch. The reader omits that batch, so the next pass must start at the base offset of the
+    // batch.
     let end = from;
     const interruption = await this.#visitBatches({ from, upTo }, throttle, async (borrowedBatch) => {
       const header = new BatchHeader(borrowedBatch);
@@ -406,7 +408,7 @@ class TombstonePlaces {
 }
 
 /**
- * Stores the keys of the batch in the table. Returns `some` if the table became full before all keys were stored. If
+ * Stores the keys of the batch in the offset map. Returns `some` if the map became full before all keys were stored. If
  * the batch is unreadable, the function stores none of its keys. In that case, compaction keeps the older records with
  * the same keys.
  */

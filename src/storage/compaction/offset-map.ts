@@ -74,8 +74,8 @@ export class OffsetMap {
   }
 
   /**
-   * The search stops at the key or at an empty slot. At least a quarter of the slots is empty, so the search always
-   * ends.
+   * Returns the position of the key's slot, or of an empty slot if the key is missing. At least a quarter of the slots
+   * is empty, so the search always ends.
    */
   #find({ borrowedRecords, keyStart, keyBytes }: RecordCursor): number {
     const fingerprint = this.#fingerprint;

@@ -44,7 +44,8 @@ export interface CompactableLog {
 
 export interface CompactionPlan {
   /**
-   * `roll` means that the log must first seal the active segment, because it contains records that must be compacted.
+   * `roll` means that the log must first seal the active segment, because that segment contains records that must be
+   * compacted.
    */
   readonly nextAction: 'compact' | 'roll' | undefined;
   readonly compactedBytes: number;
@@ -72,8 +73,8 @@ export function planCompaction(rule: CompactionPolicy, log: CompactableLog, nowM
     { upTo },
   );
   // A record must be compacted within `lagMsMax`. This takes two steps, and each step gets half of the time. The log
-  // seals the active segment when its first record is older than `lagMsMax / 2`. It compacts a sealed segment when the
-  // last record is older than `lagMsMax / 2`.
+  // seals the active segment when its first record is older than `lagMsMax / 2`. The log compacts a sealed segment when
+  // its last record is older than `lagMsMax / 2`.
   const isLate = dirty.some(({ maxTimestampMs }) => isOlder(maxTimestampMs, nowMs, rule.lagMsMax / 2));
   const hasShown = log.passes.some((mark) => mark.hasTombstones && mark.endOffset <= tombstonesBelow);
   const isDue = dirtyBytes > 0 && (dirtyRatio >= rule.dirtyRatioMin || isLate);

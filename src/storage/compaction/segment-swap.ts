@@ -92,7 +92,7 @@ export class CompactedSegment {
   }
 
   /**
-   * Flushes the batches and header checksums of the new segment. The index and the names of the files are not durable
+   * Flushes the batches and header checksums of the new segment. The index and the directory entries are not durable
    * yet.
    */
   async finish(): Promise<SegmentSummary> {

@@ -47,7 +47,7 @@ export interface CompactionPass {
 const compactionPassesMax = 64;
 
 /**
- * The value of `lastAtMs` for a pass that could not remove all older records. The tombstones of this pass
+ * The value of `lastAtMs` for a pass that could not remove all older records of its keys. The tombstones of this pass
  * and of all later passes do not expire.
  */
 const neverExpiresMs = 2 ** 52;
@@ -85,7 +85,7 @@ export function addPass(
   pass: {
     readonly upTo: Offset;
     readonly atMs: number;
-    /** True if the pass could not remove all older records. */
+    /** True if the pass could not remove all older records of its keys. */
     readonly keptOlderRecords?: boolean;
     readonly tombstonesIn: (from: Offset, to: Offset) => boolean;
   },
@@ -104,8 +104,8 @@ export function addPass(
     const from = all[at - 1]?.endOffset ?? offset(0);
     return { ...mark, hasTombstones: tombstonesIn(from, mark.endOffset) };
   });
-  // The list keeps the passes with tombstones. It also keeps the last pass, because this pass records the offset up to
-  // which the log is compacted.
+  // The list keeps the passes with tombstones. It also keeps the last pass, because the last pass stores the offset up
+  // to which the log is compacted.
   const relevant = known.filter(({ hasTombstones }, at) => hasTombstones || at === known.length - 1);
   return relevant.length > compactionPassesMax ? mergeClosest(relevant) : relevant;
 }

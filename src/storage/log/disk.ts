@@ -67,7 +67,7 @@ const logDiskLimitsDefault: LogDiskLimits = {
 export class LogDisk {
   readonly disk: Disk;
   readonly handles: FileHandles;
-  /** When a flush finishes, all data that was written before its start is durable. */
+  /** Limits the number of concurrent flushes to `flushesMax`. */
   readonly flushes: Semaphore;
   readonly indexes: IndexCache;
   readonly removals = new DelayedRemovals();

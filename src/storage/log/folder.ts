@@ -147,7 +147,7 @@ export interface FolderInventory {
 
 /**
  * Returns the checkpoint for a new log, or for a log without a readable checkpoint. Without a checkpoint, the loader
- * must scan all segments. The loader then finds the durable length of each segment only in its `.stamps` file.
+ * must scan all segments. Only the `.stamps` file of each segment then tells the loader the durable length.
  */
 export function emptyCheckpoint(first: Offset): LogCheckpoint {
   return {
@@ -166,8 +166,8 @@ export function emptyCheckpoint(first: Offset): LogCheckpoint {
 }
 
 /**
- * Returns the base offsets of the segments. If a truncation is unfinished, the result omits the segments that it will
- * remove.
+ * Returns the base offsets of the segments. If a truncation is unfinished, the result omits the segments that the
+ * truncation will remove.
  */
 export function logBaseOffsets({ isTruncating, active }: LogCheckpoint, bases: readonly Offset[]): readonly Offset[] {
   return isTruncating ? bases.filter((base) => base <= active.base) : bases;

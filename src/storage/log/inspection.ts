@@ -24,7 +24,10 @@ interface InspectionOptions {
 export interface Inspection {
   readonly damaged: readonly DamagedRange[];
   readonly found: ActiveSegment;
-  /** Start offsets of the epochs in the intact batches of this segment, including the epoch of the first batch. */
+  /**
+   * The leader epochs of the intact batches in this segment, with their start offsets. The list includes the epoch of
+   * the first batch.
+   */
   readonly epochs: readonly EpochStart[];
 }
 

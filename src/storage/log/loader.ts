@@ -71,8 +71,8 @@ const copiedAtOnceBytes = 1024 * 1024;
 const droppedDigits = 10;
 
 /**
- * The `.stamps` file can contain header checksums of batches that were never written. The function removes these
- * checksums, because new batches will be written at the same positions.
+ * Removes from the `.stamps` file the header checksums of batches that were never written. New batches will be written
+ * at the same positions.
  */
 async function acceptCleanTail(folder: LogFolder, { build }: FoundTail): Promise<RecoveredTail> {
   const keptBytes = await folder.use(build.base, 'stamps', async (file) => {
@@ -103,7 +103,7 @@ async function recoverTail(
   if (end.position > durable.position) await copyTail(folder, options);
   if (end.position > durable.position && tail.base === build.base) {
     // All batches of the old segment file were beyond the durable point, so the new file contains all of them. The new
-    // file has the same name, and has replaced the old file.
+    // file has replaced the old file under the same name.
     return { sealed: [], active: tail.active, headerChecksumBytes: tail.takeHeaderChecksums().length, dropped };
   }
   await folder.use(build.base, 'log', async (file) => {
@@ -125,7 +125,7 @@ async function recoverTail(
 
 /**
  * The process may have stopped in `recoverTail`, before the old file was truncated. In that case, the copied batches
- * are in both files. This function removes them from the old file. The copy is already durable.
+ * are in both files. This function removes these batches from the old file. The copy is already durable.
  */
 async function cutCopiedEnd(
   folder: LogFolder,
@@ -152,8 +152,8 @@ async function saveSideFiles(
 /**
  * Copies the batches beyond the durable point to a new segment file, and then renames this file to its final name. The
  * header checksums of the copy are durable before the rename, because a restart rejects batches without header
- * checksums. Before the rename, the `.stamps` file must not contain the durable length of the copy. After a crash just
- * before the rename, the restart would compare this length with an old segment file of the same name, and report
+ * checksums. Before the rename, the `.stamps` file must not contain the durable length of the copy. Otherwise, after a
+ * crash before the rename, the restart would compare this length with an old segment file of the same name, and report
  * damage.
  */
 async function copyTail(folder: LogFolder, { build, tail, durable, end }: FoundTail): Promise<void> {
@@ -253,7 +253,7 @@ export async function openLogFiles(options: OpeningOptions): Promise<Result<Open
   const newest = newerCheckpoint(readings);
   const [first] = content.bases;
   if (newest === undefined && first === undefined) return ok(await createLog(options));
-  // The previous process may have created files whose names are not durable yet.
+  // The previous process may have created files whose directory entries are not durable yet.
   if (newest === undefined) await syncParents(folder.disk, folder.path);
   await folder.disk.syncFolder(folder.path);
   for (const name of content.partial) await folder.disk.removeFile(`${folder.path}/${name}`);

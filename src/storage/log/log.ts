@@ -1,7 +1,7 @@
 /**
- * The partition log of one replica. Each change of the segments runs in a barrier, which blocks writes and flushes. The
- * log reports a change only after the change is durable. After a failure, the log accepts no appends but can still be
- * read (S5, S6).
+ * The partition log of one replica. Each operation that changes the segment list runs in a barrier, which blocks writes
+ * and flushes. The log reports a change only after the change is durable. After a failure, the log accepts no appends
+ * but can still be read (S5, S6).
  */
 import { assert, FaultError } from '../../base/assert.ts';
 import type { EpochEnd, EpochStart } from '../../base/epoch-history.ts';
@@ -285,9 +285,9 @@ export class PartitionLog {
   }
 
   /**
-   * Flushes the appended batches, and starts a new segment. If a roll is already pending, the call waits for that roll
-   * and does not start another one, so that periodic calls do not accumulate barriers on a slow disk. Batches that were
-   * appended after the first call can therefore be in the new segment.
+   * Flushes the appended batches, and starts a new segment. If a roll is already pending, the call only waits for that
+   * roll and flushes. In that case, the new segment can contain batches that were appended between the two calls.
+   * Sharing the roll keeps periodic calls from accumulating barriers on a slow disk.
    */
   roll(): Promise<void> {
     if (this.#pendingRoll !== undefined) return this.#pendingRoll.then(() => this.#writer.flush());
@@ -302,7 +302,7 @@ export class PartitionLog {
     await this.#writer.barrier(async () => {
       if (start <= this.logStartOffset) return;
       // The log must be durable up to its new start offset. Otherwise, after a crash, the log could end before its
-      // start offset. Consumers would be unable to read the next appended records.
+      // start offset. New records would then get offsets below the start offset, where consumers cannot read them.
       if (start > this.#progress.durable) await this.#writer.flushWithinBarrier();
       this.#segments.advanceLogStart(start);
       await this.#saveCheckpoint();
@@ -349,8 +349,9 @@ export class PartitionLog {
   }
 
   /**
-   * The method first flushes the log, and then saves a checkpoint with the new end. If the process stops after this
-   * checkpoint, the next start completes the truncation. That start does not need to scan the remaining records.
+   * Truncates the log. The method first flushes the log, and then saves a checkpoint with the new end offset. If the
+   * process stops after this checkpoint, the next start completes the truncation. That start does not need to scan the
+   * remaining records.
    */
   async #truncate(to: Offset): Promise<void> {
     const folder = this.#folder;

@@ -69,7 +69,8 @@ export async function oldestSnapshotOffset(folder: LogFolder, above: Offset): Pr
 
 /**
  * Deletes all producer snapshots whose offset is greater than `above`. If the log is empty and has a snapshot exactly
- * at `above`, the function also deletes the older snapshots. They describe the log before its last reset.
+ * at `above`, the function also deletes the older snapshots. Those older snapshots describe the log before its last
+ * reset.
  */
 export async function deleteProducerSnapshots(
   folder: LogFolder,

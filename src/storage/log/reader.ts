@@ -3,8 +3,8 @@
  *
  * For each batch, the reader verifies the header, the order of the offsets, and the header checksum. Only this broker
  * has the header checksums. Consumers and followers verify the batch checksum themselves. For all other callers, the
- * reader verifies the batch checksum as well (`check`). An invalid batch means that the batch is damaged or that the
- * index is wrong. To find the cause, the reader verifies the whole segment (`inspection.ts`).
+ * reader verifies the batch checksum as well (`check`). If a check fails, the batch is damaged or the index is wrong.
+ * To find the cause, the reader verifies the whole segment (`inspection.ts`).
  */
 import { assert, FaultError } from '../../base/assert.ts';
 import type { EpochHistory } from '../../base/epoch-history.ts';
@@ -68,10 +68,10 @@ interface SelectedBatches {
   readonly ownedBytes: Uint8Array;
   /** End of the last batch that the reader selected or skipped. */
   readonly end: SegmentPoint;
-  /** Problem of the batch at `end`. */
+  /** Why the batch at `end` is invalid. */
   readonly flaw: BatchFlaw | undefined;
   /**
-   * If the next batch is incomplete in the buffer, the reader must read this number of bytes, starting at `end`. The
+   * Number of bytes that the reader must read from `end`, if the buffer does not contain the whole next batch. The
    * value is undefined if the reader needs no more batches.
    */
   readonly bytesNeeded: number | undefined;
@@ -105,8 +105,8 @@ function selectBatches(options: SelectOptions): SelectedBatches {
     const isWanted = nextOffset > from;
     if (isWanted) {
       const picked = at - (pickedFrom ?? at);
-      // The last offset of this batch is too high, so the reader does not return the batch. But the offset could also
-      // be high because the batch is damaged. Only the batch checksum can show this, so the reader verifies it.
+      // This batch ends after `below`, so the reader does not return it. But its last offset could be wrong because of
+      // damage. Only the batch checksum can show such damage, so the reader verifies the checksum.
       if (nextOffset > below)
         return run(baseOffset >= below || checksumMatches(ownedBytes, at) ? undefined : { type: 'bad-checksum' });
       if (picked > 0 && picked + sizeBytes > bytesMax) return run();
@@ -177,7 +177,7 @@ export interface ReadRequest {
    * fetches use `stamps`.
    */
   readonly check: 'stamps' | 'whole';
-  /** The next read with the same buffer overwrites the returned bytes. */
+  /** A reusable buffer for the result. The next read into this buffer overwrites the returned bytes. */
   readonly into?: ReadBuffer | undefined;
 }
 
@@ -259,8 +259,8 @@ export class LogReader {
   }
 
   /**
-   * Reads only once. If the log deletes the segment during the read, the method reports that the offset is before the
-   * start of the log.
+   * Reads batches, without a retry after a segment swap. If the log deletes the segment during the read, the method
+   * reports that the offset is before the start of the log.
    */
   async #readOnce(request: ReadRequest): Promise<Result<ReadBatches, ReadProblem>> {
     const { segments, writer } = this.#options;
@@ -344,8 +344,8 @@ export class LogReader {
   }
 
   /**
-   * The first batch can be a placeholder that begins before `from`. The log of the receiver may already contain a batch
-   * that ends at `from`. To avoid an overlap, the function moves the start of the placeholder to `from`.
+   * The first batch can be a placeholder that begins before `from`. The log of the fetching replica may already contain
+   * a batch that ends at `from`. To avoid an overlap, the function moves the start of the placeholder to `from`.
    */
   #finishRead(segment: Offset, run: SelectedBatches, from: Offset): ReadBatches {
     const { ownedBytes, end } = run;

@@ -72,9 +72,9 @@ export interface RepairRequest {
 }
 
 // An offset and a leader epoch identify a batch. The fetched batches must therefore have the same leader epochs as the
-// damaged range. They must also have the same total size. If the damage already existed when the log was opened, some
-// leader epochs in the range may be unknown. In that case, the repair also checks that both replicas have the same
-// epoch directly before or after the range.
+// damaged range. The batches must also have the same total size as the range. If the damage already existed when the
+// log was opened, some leader epochs in the range may be unknown. In that case, the repair also checks that both
+// replicas have the same epoch directly before or after the range.
 
 export type RepairProblem =
   | { readonly type: 'flawed'; readonly flaw: BatchFlaw }
@@ -157,8 +157,9 @@ export class RangeRepair {
 }
 
 // Replaces the compacted part of a damaged log with a copy from another replica. A copy of only one segment would not
-// be safe. The other replica may already have removed a tombstone from that segment. Another segment of this log could
-// still contain an older record with the same key. The log counts as damaged until the copy is complete.
+// be safe. The other replica may already have removed a tombstone from that segment. If another segment of this log
+// still contained an older record with the same key, the deleted key would reappear. The log counts as damaged until
+// the copy is complete.
 
 interface SegmentCopyOptions extends SwapContext {
   readonly writer: LogWriter;
@@ -319,9 +320,8 @@ class SegmentCopy {
 
   /**
    * Returns the first offset at which the epochs of the two logs differ. If two logs have the same epoch at an offset,
-   * they are equal up to that offset. The method skips damaged ranges, because this log may not know their epochs.
-   * There is one exception: the log knows the epochs of a damaged range at its end if it found the damage after it was
-   * opened.
+   * they are equal up to that offset. The method skips damaged ranges, because this log may not know their epochs. The
+   * exception is damage at the end of the log that was found after the log was opened: its epochs are known.
    */
   #firstDifference(theirs: EpochHistory, last: Offset): Offset | undefined {
     const { epochs, damaged, active } = this.#options.segments;
@@ -421,7 +421,7 @@ export class SegmentRepairer {
     await writeIndex(folder, segment.base, found.index, { bytes, next, maxTimestampMs });
     reader.onSegmentRemoved(segment.base);
     indexes.put(folder, segment.base, found.index);
-    // A segment that is still damaged may contain epochs that the inspection did not find.
+    // If the segment is still damaged, the inspection may have missed epochs, so the log keeps its epoch history.
     if (damaged.length === 0) segments.epochs.replace(epochsWith(segments.epochs.starts, segment, epochs));
     segments.replaceSealed({ ...segment, maxTimestampMs }, damaged);
     await folder.saveCheckpoint(segments.checkpoint(generation()));

@@ -107,7 +107,7 @@ export class LogSegments {
 
   /**
    * Returns the contents of a new checkpoint. The checkpoint omits the epochs that begin after the recovery point. A
-   * restart finds them when it scans that part of the log.
+   * restart finds these epochs when it scans that part of the log.
    */
   checkpoint(generation: number, isTruncating = false): LogCheckpoint {
     const { offset } = this.#recoveryPoint;

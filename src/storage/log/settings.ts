@@ -70,9 +70,10 @@ export interface LogSettings {
   /** Maximum size of a segment. A segment with only one batch can be larger. */
   readonly segmentBytesMax: number;
   /**
-   * Maximum time difference between the first batch and the last batch of a segment. If the next batch would exceed it,
-   * the log starts a new segment. Retention does not delete the active segment. Without this limit, records would never
-   * expire in a log that receives little data. `rollIsDue` has an exception for logs with many segments.
+   * Maximum time difference between the first batch and the last batch of a segment. If the next batch would exceed
+   * this limit, the log starts a new segment. Without this limit, records would never expire in a log that receives
+   * little data, because retention does not delete the active segment. `rollIsDue` has an exception for logs with many
+   * segments.
    */
   readonly segmentAgeMsMax: number;
   /**
@@ -119,8 +120,8 @@ export function assertSettings(settings: LogSettings): void {
 
 /**
  * If a log has at least `manySegments` segments, the age limit does not apply to a segment that is smaller than
- * `smallSegmentBytes`. The age comes from timestamps that producers choose. Without this rule, a producer could start a
- * new segment with every small batch.
+ * `smallSegmentBytes`. The age comes from timestamps that producers choose. Without this exception, a producer could
+ * force a roll with every small batch.
  */
 const manySegments = 256;
 const smallSegmentBytes = 1024 * 1024;
@@ -160,8 +161,8 @@ export function isExpired({ sizeBytes, next, maxTimestampMs }: SegmentSummary, r
 }
 
 /**
- * Returns the offset at which the log begins after retention. Retention never deletes the active segment. It deletes a
- * segment without timestamps only if the log is too large.
+ * Returns the offset at which the log begins after retention. Retention never deletes the active segment. Retention
+ * deletes a segment without timestamps only if the log is too large.
  */
 export function retentionStart(
   { bytesMax, keepFromMs, below }: RetentionRule,

@@ -4,9 +4,10 @@
  * While a write is running, new batches wait for the next write. While a flush is running, newly written batches wait
  * for the next flush (group commit).
  *
- * A **barrier** (roll, truncation, close) waits until the current write and flush have finished. It then blocks new
- * writes and flushes until it ends. After any failure, the log accepts no operations (S5, S6). A failed write may have
- * stored only some of its bytes. A failed sync may have lost bytes, although the page cache still returns them.
+ * A **barrier** (roll, truncation, close) waits until the current write and flush have finished. New writes and flushes
+ * then wait until the barrier ends. After any failure, the log accepts no operations (S5, S6), because a failed write
+ * may have stored only some of its bytes. A failed sync may have lost bytes, although the page cache still returns
+ * them.
  */
 import { mergeAdjacentParts } from '../../base/adjacent-parts.ts';
 import { assert, FaultError, InvariantError } from '../../base/assert.ts';
@@ -96,7 +97,7 @@ class LogLocks {
 interface PendingAppend {
   readonly batches: readonly StoredBatch[];
   readonly awaited: RequiredDurability;
-  /** Number of batches that have already been written for this append. A large append can need several writes. */
+  /** Number of batches of this append that are already part of a write. A large append can need several writes. */
   takenCount: number;
   readonly resolve: () => void;
   readonly reject: (fault: FaultError) => void;
@@ -212,8 +213,8 @@ function mergeSmallBuffers(buffers: readonly Uint8Array[]): readonly Uint8Array[
 }
 
 /**
- * After a flush, the log waits this long before it writes the durable length of the segment. Without this delay, every
- * flush would need an extra write and would cost twice as much.
+ * After a flush, the log waits this long before it stores the durable length in the `.stamps` file. Without this delay,
+ * every flush would need an extra write and would cost twice as much.
  */
 const markDelayMs = 50;
 /**
@@ -240,8 +241,8 @@ class HeaderChecksumWriter {
   #markDueMs = Infinity;
 
   /**
-   * The caller must ensure that the active segment is durable, and that the first `endBytes` of the file contain its
-   * header checksums.
+   * The caller must ensure that the active segment is durable, and that the first `endBytes` of the `.stamps` file
+   * contain the segment's header checksums.
    */
   constructor(options: Pick<LogWriterOptions, 'folder' | 'segments' | 'clock'>, endBytes: number) {
     assert(endBytes % headerChecksumBytes === 0, 'the header checksum file must not contain incomplete entries', {
@@ -348,7 +349,7 @@ export class LogWriter {
   #settings: LogSettings;
   readonly #flushWaiters = new OffsetWaiters();
   readonly #writeWaiters = new OffsetWaiters();
-  /** A caller waits until the log is written or durable up to this offset. */
+  /** End offset of the last append whose caller waits for the write or for the flush. */
   #awaitedEnd: Offset;
   #durablePosition: number;
   #unflushedSinceMs = 0;
@@ -647,7 +648,7 @@ export class LogWriter {
 
   /**
    * Writes the header checksums, and moves the recovery point if necessary. The log calls this method after it has
-   * reported the flush, so acknowledgements do not wait for these writes.
+   * reported the flush to the waiting callers, so acknowledgements do not wait for these writes.
    */
   async #completeFlush(): Promise<void> {
     const { segments } = this.#options;
@@ -672,7 +673,7 @@ export class LogWriter {
       try {
         if (this.#failure === undefined) await this.rollWithinBarrier();
       } catch (cause) {
-        // The log must be marked as failed before the barrier ends, so that no further write starts.
+        // The log must be marked as failed before the exclusive lock is released, so that no further write starts.
         this.#fail(cause);
       }
       this.#isRollRequested = false;

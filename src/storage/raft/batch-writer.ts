@@ -51,7 +51,7 @@ export class RaftBatchWriter {
     );
     this.#waitingOperations += 1;
     const turn = this.#lastOperation.then(() => this.orFail(act));
-    // The next operation must start even if this one rejects, so the promise ignores the error. The caller of this
+    // The next operation must start even if this one rejects, so `#lastOperation` ignores the error. The caller of this
     // operation gets the error.
     this.#lastOperation = turn.then(
       () => {},
@@ -64,7 +64,7 @@ export class RaftBatchWriter {
     }
   }
 
-  /** Runs `act`. After a disk error or damage, the store accepts no calls until it is opened again. */
+  /** Runs `act`. If `act` hits a disk error or damaged data, the store accepts no calls until it is opened again. */
   async orFail<Value>(act: () => Promise<Value>): Promise<Value> {
     if (this.#failure !== undefined) throw this.#failure;
     try {

@@ -1,8 +1,8 @@
 /**
  * An in-memory index with the start of each term and the chain value of each log entry. The chain value of an entry is
  * a checksum over this entry and all earlier entries. A damaged key-value store can return an old or wrong entry
- * without an error. The store therefore calculates the chain value of each entry that it reads, and compares it with
- * the value in memory.
+ * without an error. The Raft store therefore calculates the chain value of each entry that it reads, and compares it
+ * with the value in memory.
  */
 import { assert } from '../../base/assert.ts';
 import { logIndex, nextIndex, type LogIndex, type Term } from '../../base/positions.ts';

@@ -56,7 +56,8 @@ export type RecoveryVerdict =
 
 /**
  * Returns the newest slot of the redo log. The Raft store calls this function before it opens the key-value store,
- * because LevelDB changes files when it opens them. If the redo log shows damage, these files must not change.
+ * because LevelDB changes files when it opens them. If the redo log shows damage, the LevelDB files must stay
+ * unchanged.
  */
 export function decideNewestSlot(slots: SlotReadings, directory: DirectoryId): Result<SlotContent, RaftDamage> {
   const [first, second] = slots.map(contentOf);
@@ -263,8 +264,8 @@ export async function openRaftFiles(options: RaftStoreOptions): Promise<Result<O
 }
 
 /**
- * Creates the files of a new store. The function writes an empty batch into each slot of the redo log. An unreadable
- * slot therefore always means damage or an interrupted write.
+ * Creates the files of a new store. The function writes an empty batch into each slot of the redo log, so that no slot
+ * is unused. An unreadable slot then always means damage or an interrupted write.
  */
 async function makeFiles({ disk, directory, stores }: RaftStoreOptions): Promise<Result<KeyValueStore, RaftDamage>> {
   const folder = raftFolder(directory);
@@ -272,15 +273,16 @@ async function makeFiles({ disk, directory, stores }: RaftStoreOptions): Promise
   if (slots.some((slot) => slot.type === 'whole' && slot.content.state.state.sequence > 1))
     return refusedAsDamaged('the directory contains a raft store, but the file "meta" does not list this store');
   await disk.makeFolder(raftSnapshotsFolder(directory));
-  // The key-value store could create its own folder. The code creates the folder here, because its name must be synced.
+  // The key-value store could create its own folder. This function creates it instead, because the folder's directory
+  // entry must be synced.
   await disk.makeFolder(storePath(folder));
   const store = await stores.open(storePath(folder));
   const first = firstState(directory.directoryId);
   const second = encodeState({ ...first.state, sequence: 1, previousCrc: first.crc });
   try {
     const redoLog = await RedoLog.open(disk, folder);
-    // The order of these writes does not matter. If a crash interrupts them, `meta` does not list the store yet, and
-    // the next start creates the store again.
+    // The order of these writes does not matter. If a crash interrupts them, the file `meta` does not list the store
+    // yet, and the next start creates the store again.
     await settleAll([
       store.batch([{ type: 'put', key: stateKey, value: second.bytes }], { sync: true }),
       redoLog.write({ state: first, redo: [] }),
@@ -360,8 +362,8 @@ async function completeRecovery({
 }
 
 /**
- * Returns the records that the slot of the last batch must contain. Returns undefined if only the key-value store has
- * the records of this batch.
+ * Returns the records of the last batch, which recovery writes to the redo log again. Returns undefined if only the
+ * key-value store has the records of this batch.
  */
 function redoOf(verdict: RecoveryVerdict, slot: SlotContent): SlotContent['redo'] {
   switch (verdict.type) {
@@ -396,8 +398,8 @@ async function dropKeys(store: KeyValueStore, keys: readonly string[]): Promise<
 }
 
 /**
- * If the key-value store reports damage, the function returns a problem that tells the operator to replace the voter.
- * The function rethrows all other errors, because they may be temporary.
+ * Runs `read`. If the key-value store reports damage, the function returns a problem that tells the operator to replace
+ * the voter. The function rethrows all other errors, because they may be temporary.
  */
 async function orDamage<Value>(what: string, read: () => Promise<Value>): Promise<Result<Value, RaftDamage>> {
   try {

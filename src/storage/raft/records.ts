@@ -1,9 +1,9 @@
 /**
  * The records of the Raft store: their formats, their keys, and the errors for damaged records.
  *
- * The store repairs a damaged record only if it has a correct copy of this record. Otherwise, the store does not open,
- * and the error explains what to do. With a shorter or wrong log, a voter could vote twice or lose acknowledged
- * entries.
+ * The store repairs a damaged record only if it has a correct copy of this record. Without such a copy, the store does
+ * not open, and the error explains what to do. If the store opened with a shorter or wrong log, a voter could vote
+ * twice or lose acknowledged entries.
  */
 import { assert, FaultError, type Facts } from '../../base/assert.ts';
 import { directoryId, parseNodeId, voterId, type DirectoryId, type VoterId } from '../../base/ids.ts';
@@ -197,7 +197,7 @@ function readSnapshot(reader: ByteReader): SnapshotPointer | undefined {
  *
  * The checksum covers all bytes after the checksum field, and detects damage. The chain value is a CRC-32C of the
  * previous chain value and of the index, term and payload of this entry. The chain value detects an entry that is
- * intact but outdated: if the store loses a batch, the entry that this batch has replaced is visible again. The storage
+ * intact but outdated: if the key-value store loses a batch, the entries that this batch replaced reappear. The storage
  * layer does not decode the payload.
  */
 export interface RaftEntryRecord {
@@ -274,8 +274,8 @@ export interface PlacedRecord {
 
 /**
  * Returns the writes of one batch. If the log becomes shorter, the batch also deletes all old entries after the new
- * end. Without this deletion, the old entries would reappear when the log grows again. The entries before the start of
- * the log are deleted later.
+ * end. Without this deletion, the old entries would reappear when the log grows again. The batch does not delete the
+ * entries before the start of the log. They are deleted later.
  */
 export function writesForState({
   lastBefore,

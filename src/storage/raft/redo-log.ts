@@ -8,10 +8,10 @@
  *   | 4       | 4     | 4        | 118        | bytes 4   |
  *   +---------+-------+----------+------------+-----------+--------------------------------
  *
- * The key-value store can lose a batch without an error. The store therefore writes each batch in parallel to the
- * key-value store and to one of the two slots, and the batch is durable after both syncs. A slot normally contains the
+ * The key-value store can lose a batch without an error. The Raft store therefore writes each batch both to the
+ * key-value store and to a slot, in parallel. The batch is durable after both syncs. A slot normally contains the
  * whole batch (`redo` is 1), so a restart can write the batch to the key-value store if the batch is missing there. If
- * a batch is too large for a slot, the store first writes the batch to the key-value store, and then writes the slot
+ * a batch is too large for a slot, the Raft store first writes it to the key-value store, and then writes the slot
  * without the records (`redo` is 0). `open.ts` compares the key-value store with the redo log.
  */
 import { assert } from '../../base/assert.ts';
@@ -139,8 +139,8 @@ export class RedoLog {
 
 async function openSlot(disk: Disk, path: string): Promise<DiskFile> {
   const file = await disk.openFile(path, 'create-or-existing');
-  // The code writes zeros to the whole slot, so that the file system allocates the disk space now. Without the zeros,
-  // the first writes would have to allocate the space, and their syncs would be slower.
+  // A new slot file is filled with `reservedBytes` zeros, so that the file system allocates the disk space now. Without
+  // the zeros, the first writes would have to allocate the space, and their syncs would be slower.
   if ((await file.sizeBytes()) === 0) await file.write(0, [new Uint8Array(reservedBytes)]);
   return file;
 }

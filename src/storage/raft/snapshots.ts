@@ -203,8 +203,8 @@ interface SnapshotWriterOptions {
   readonly header: SnapshotHeader;
 }
 
-// Keeps the two newest snapshots, because the leader may still be sending the older one to a slow follower. The newest
-// snapshot is verified completely when the store opens.
+// `RaftSnapshots` keeps the two newest snapshots, because the leader may still be sending the older one to a slow
+// follower. The newest snapshot is verified completely when the store opens.
 
 export interface SnapshotDescription extends SnapshotHeader {
   readonly pointer: SnapshotPointer;

@@ -112,7 +112,7 @@ export class RaftStore {
     }
   }
 
-  /** Deletes the entries up to `upTo`. The newest snapshot must contain the changes of these entries. */
+  /** Deletes the entries up to `upTo`. The newest snapshot must cover these entries. */
   async compact(upTo: LogIndex): Promise<void> {
     const from = await this.#writer.runInOrder(async () => {
       const before = nextIndex(this.#log.start.index);
@@ -143,8 +143,8 @@ export class RaftStore {
   }
 
   /**
-   * Installs the written snapshot as the newest one. Another voter may already have sent a snapshot that is at least as
-   * new. In that case, the method deletes the written snapshot and returns false.
+   * Installs the locally written snapshot as the newest one. Another voter may already have sent a snapshot that is at
+   * least as new. In that case, the method deletes the local snapshot and returns false.
    */
   async finishSnapshot(writer: SnapshotWriter): Promise<boolean> {
     const written = await this.#writer.orFail(() => this.#snapshots.finishLocal(writer));

@@ -1,9 +1,10 @@
 /**
- * Defines stored batches, which have assigned offsets and a leader epoch. Checks them when they are read from a file.
+ * Defines stored batches, which have assigned offsets and a leader epoch. Checks these batches when they are read from
+ * a file.
  *
  * The checksum of a batch does not cover the header fields that the leader writes. The header fields are valid if a
- * separate header checksum matches them (`header-checksums.ts`). They are also valid if the batch follows the previous
- * batch without a gap, and its epoch matches the epoch history of the log.
+ * separate header checksum matches them (`header-checksums.ts`). These fields are also valid if the batch follows the
+ * previous batch without a gap, and its epoch matches the epoch history of the log.
  */
 import { assert } from '../../base/assert.ts';
 import {
@@ -94,8 +95,8 @@ export function checkStoredBatch(
 }
 
 /**
- * Returns the latest timestamp of the batch, or -1 if the batch has no timestamp. The producer may have written a wrong
- * timestamp.
+ * Returns the latest timestamp of the batch, or -1 if the batch has no timestamp. A timestamp that the producer has set
+ * may be wrong.
  */
 export function newestTimestampMs({ maxTimestampMs }: BatchHeader): number {
   return maxTimestampMs >= 0 ? maxTimestampMs : -1;

@@ -169,8 +169,8 @@ class TrackedFile implements PooledFile {
   }
 
   /**
-   * Writes and syncs the parts in one call. The file can have other unsynced changes, for example from a repair of the
-   * active segment. In that case, the method calls `write` and `sync` separately.
+   * Writes and syncs the parts in one call. If the file has other unsynced changes, for example from a repair of the
+   * active segment, the method calls `write` and `sync` separately.
    */
   async writeDurably(position: number, ownedParts: readonly Uint8Array[]): Promise<void> {
     if (this.isDirty) {

@@ -10,8 +10,8 @@
  *   +---------+----------+-------------+-------------+------------+-----------------
  *
  * The file contains one entry per batch, in the order of the batches. Between the entries, the file contains marks
- * (position ffffffff) with only the durable position and offset. Invalid data before the durable position is damage;
- * invalid data after this position can be an incomplete write.
+ * (position ffffffff) with only the durable position and offset. In the segment, invalid data before the durable
+ * position is damage, and invalid data after this position can be an incomplete write.
  *
  * A restart rebuilds a missing entry from its batch if the batch follows the previous batch without a gap and in the
  * same epoch. Every other batch is valid only if its entry exists, so the log flushes this entry together with the

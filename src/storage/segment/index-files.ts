@@ -23,10 +23,7 @@ export async function saveIndex(folder: LogFolder, active: ActiveSegment, upTo: 
   await writeIndex(folder, active.base, active.index, cover);
 }
 
-/**
- * Writes the index files of a segment. For temporary files, `ending` is an extension that is added to the final file
- * names.
- */
+/** Writes the index files of a segment. To write temporary files, pass an extra file extension in `ending`. */
 export async function writeIndex(
   folder: LogFolder,
   base: Offset,

@@ -1,9 +1,9 @@
 /**
  * Scans a segment and classifies its bytes as intact batches, as damage, or as an incomplete write at the end.
  *
- * The scan keeps damaged data in the file, but skips it (S2, S3). The header checksums show where the next batch after
- * the damage begins. The scan cannot search the damaged bytes for the next batch, because a record can contain bytes
- * that look like a batch.
+ * The scan skips damaged data, and does not remove it from the file (S2, S3). The header checksums show where the next
+ * batch after the damage begins. The scan cannot search the damaged bytes for the next batch, because a record can
+ * contain bytes that look like a batch.
  */
 import { assert } from '../../base/assert.ts';
 import { offset, type LeaderEpoch, type Offset } from '../../base/positions.ts';
@@ -139,7 +139,7 @@ export interface ScanOptions {
   readonly file: Pick<PooledFile, 'read'>;
   readonly sizeBytes: number;
   readonly from: SegmentPoint & { readonly epoch: LeaderEpoch | undefined };
-  /** The scan stops at this offset, because the next segment begins at the same offset. */
+  /** The offset at which the next segment begins. The scan stops there. */
   readonly until: Offset | undefined;
   readonly durable: SegmentPoint;
   readonly headerChecksums: HeaderChecksumTable;

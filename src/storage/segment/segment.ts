@@ -62,7 +62,7 @@ export interface SegmentSummary {
   readonly base: Offset;
   /**
    * The offset after the last record of the segment. The next segment normally begins at this offset. If records
-   * between the two segments were removed, it begins at a higher offset.
+   * between the two segments were removed, the next segment begins at a higher offset.
    */
   readonly next: Offset;
   readonly sizeBytes: number;
@@ -84,7 +84,7 @@ export class ActiveSegment {
   readonly index: SparseIndex;
   #next: Offset;
   #sizeBytes = 0;
-  /** Timestamp of the first batch. If the next batch is much newer, the log starts a new segment. */
+  /** Timestamp of the first batch. If a new batch has a much later timestamp, the log starts a new segment. */
   #firstTimestampMs = -1;
 
   constructor(base: Offset, index: SparseIndex) {

@@ -101,8 +101,8 @@ export class SparseIndex {
   }
 
   /**
-   * Keeps only the entries for the first `bytes` bytes of the segment. The largest timestamp does not change, so it may
-   * be the timestamp of a removed batch.
+   * Keeps only the entries for the first `bytes` bytes of the segment. The method does not update `maxTimestampMs`,
+   * which may still be the timestamp of a removed batch.
    */
   truncateTo(bytes: number): void {
     this.#count = this.#countWhile((at) => (this.#positions[at] ?? 0) < bytes);

@@ -1,7 +1,7 @@
 /**
  * Decides how long an open test cluster keeps the process running. The test runner must end even if a failed test has
- * not closed its cluster. But the process must not end while the program uses the cluster. A program also uses the
- * cluster while it waits for simulated nodes.
+ * not closed its cluster. But the process must not end while the program uses the cluster. Waiting for a simulated node
+ * also counts as using the cluster.
  */
 import { beforeProcessEnds, warningLog } from '../../adapters/client-network.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
@@ -89,7 +89,7 @@ export class ClientActivity {
   }
 }
 
-/** Prints the warning only once for all open clusters. */
+/** All clusters share this log, so that several open clusters cause only one warning. */
 const log = warningLog();
 
 function warnAboutOpenCluster(): void {

@@ -101,8 +101,8 @@ function configOf(id: NodeId, topicsOnFirstUse: boolean): Omit<NodeConfig, 'rack
     memory: { connectionBytesMax: 64 * 1024 * 1024, listenerBytesMax: 512 * 1024 * 1024 },
     callsOpenMax: 16_384,
     stopGraceMs: 0,
-    // Without this option, a node without TLS can listen only on loopback addresses, but simulated machines have other
-    // names. The option is safe here, because only this process can connect to these machines.
+    // Without this option, a node without TLS can listen only on loopback addresses. The address of a simulated machine
+    // is not a loopback address. The option is safe here, because only this process can connect to these machines.
     insecureNetworkAllowed: true,
   };
 }

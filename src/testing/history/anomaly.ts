@@ -2,7 +2,7 @@
  * Names, severities and meanings of all anomalies, and the report of the checker.
  *
  * A `violation` breaks a guarantee. A `noted` anomaly is allowed, for example because the producer used acks=leader. A
- * test compares this table with the README.
+ * test compares the table `logAnomalies` with the README.
  */
 import type { HistoryPartition, HistoryValue } from './history.ts';
 import type { ObservedLog } from './observed-log.ts';

@@ -9,10 +9,9 @@
  *   rw a value of the second operation directly follows the last value that the first operation polled
  *   rt the first operation ended before the second operation began
  *
- * Edges of the kind `rt` would connect almost every pair of operations. To avoid this, the graph also has a node for
- * the end of each operation, which is called a moment. The graph has an edge from each operation to the moment of its
- * end, from each moment to the next moment, and from the last moment before the start of an operation to this
- * operation.
+ * Direct `rt` edges would connect almost every pair of operations. To avoid this, the end of each operation is an extra
+ * node, called a moment. Each operation has an edge to its own moment, and each moment has an edge to the next moment.
+ * Each operation also has an incoming edge from the last moment before its start.
  */
 import { assert } from '../../base/assert.ts';
 import { quote, type AnomalyReport, type LogAnomalyName } from './anomaly.ts';
@@ -68,7 +67,10 @@ export class DependencyGraph {
   }
 }
 
-/** Returns the graph of the dependencies. The operations are the first nodes, and the moments follow them. */
+/**
+ * Returns the graph of the dependencies. The first nodes are the operations. The remaining nodes are moments, which
+ * represent the ends of operations.
+ */
 export function dependencyGraph(
   operations: readonly LogOperation[],
   orders: ReadonlyMap<ObservedLog, VersionOrder>,
@@ -134,7 +136,7 @@ function linkReads(
     const end = reads.findLast((read) => read.log === log)?.values.at(-1);
     const next = end !== undefined && end === values.at(-1) ? successors.get(log)?.after(end) : undefined;
     const to = next?.writer?.number;
-    // If both values belong to the same transaction, the checker reports the anomaly `intermediate-read` instead.
+    // If `end` and `next` belong to the same transaction, the checker reports the anomaly `intermediate-read` instead.
     if (to !== undefined && to !== number && to !== end?.writer?.number)
       edges.push({ from: number, to, kind: dependencies.rw, via: next });
   }
@@ -244,8 +246,8 @@ export function cycleThrough(
 interface CycleClass {
   readonly name: LogAnomalyName;
   /**
-   * Kinds of edges that the cycle may contain. The field `through` is the kind of the first edge. The optional field
-   * `also` is another kind that must occur in the cycle.
+   * Kinds of edges that the cycle may contain. The field `through` is the kind of the cycle's first edge. The optional
+   * field `also` is another kind that must occur in the cycle.
    */
   readonly kinds: number;
   readonly through: number;
@@ -331,7 +333,9 @@ function reportCycle(
   });
 }
 
-/** Removes the moments from the cycle, so that every step connects two operations. */
+/**
+ * Removes the moments (nodes for the ends of operations) from the cycle, so that every step connects two operations.
+ */
 function withoutMoments(cycle: readonly DependencyEdge[], operations: number): readonly DependencyEdge[] {
   const start = cycle.findIndex(({ from }) => from < operations);
   assert(start >= 0, 'a cycle must contain an operation');

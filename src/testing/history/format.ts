@@ -30,8 +30,8 @@ type Check = (value: unknown) => string | undefined;
 type Checks = Readonly<Record<string, Check>>;
 
 /**
- * The required fields of a line, and a check for each field. All lines of the same kind share one shape. A new shape
- * for each line would be slow, because a history can have millions of lines.
+ * The required fields of a line, and a check for each field. All lines of the same kind share one `Shape` object. A new
+ * shape for each line would be slow, because a history can have millions of lines.
  */
 interface Shape {
   readonly required: readonly string[];

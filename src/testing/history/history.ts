@@ -32,7 +32,7 @@ export interface HistoryMoment {
 /** Options of a send. Only the `invoke` line contains these options. */
 export interface SendTerms {
   readonly key?: string;
-  /** The default is `all`. With `leader` or `none`, the checker reports a lost record, but the check does not fail. */
+  /** The default is `all`. With `leader` or `none`, a lost record has only the severity `noted`. */
   readonly acks?: HistoryAcks;
   /** The default is true. Without idempotence, duplicated and reordered records have only the severity `noted`. */
   readonly idempotent?: boolean;
@@ -82,7 +82,7 @@ export type TransactionPoll = { readonly f: 'poll' } & (PollAnswer | { readonly 
 
 /**
  * The input of a transaction: all records from the offset `from` (inclusive) to `offset` (exclusive). The transaction
- * commits `offset` in the consumer group.
+ * commits `offset` for the consumer group.
  */
 export type TransactionCommit = CommittedPartition & {
   readonly f: 'commit';
@@ -99,8 +99,8 @@ export type TransactionLine = HistoryMoment &
   };
 
 /**
- * The offset from which the client reads. The default is the previous position of the client in this partition. If the
- * client has no previous position, the default is the start of the partition.
+ * An assigned partition. The client reads from `offset`. The default is the previous position of the client in this
+ * partition. If the client has no previous position, the default is the start of the partition.
  */
 export interface AssignedPartition extends HistoryPartition {
   readonly offset?: number;

@@ -74,8 +74,8 @@ function reportIntermediate(
 
 // An acknowledged value that no client polled.
 //
-// The value is certainly lost if a consumer polled a later offset without getting the value. Otherwise, the value
-// counts as lost only if clients have read all partitions to the end.
+// The value is certainly lost if a consumer polled a later offset without getting the value, or polled another value at
+// its offset. Otherwise, the value counts as lost only if clients have read all partitions to the end.
 
 interface Missing {
   readonly value: ObservedValue;

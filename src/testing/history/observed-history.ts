@@ -65,7 +65,7 @@ export class ObservedHistory {
     return completedLine === undefined && incarnation < this.#incarnationOf(process);
   }
 
-  /** Returns the problem if the line contradicts earlier lines. */
+  /** Processes one line. Returns a problem if the line contradicts earlier lines. */
   #take(line: HistoryLine): string | undefined {
     switch (line.f) {
       case 'send':

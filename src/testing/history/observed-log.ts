@@ -1,5 +1,5 @@
 /**
- * The content of one partition, as far as the history shows it. An offset of a value is *proven* if all in-sync
+ * The content of one partition, as far as the history shows it. The offset of a value is *proven* if all in-sync
  * replicas acknowledged the value, or if a client polled the value at this offset. A `Place` is a value with a proven
  * offset.
  */

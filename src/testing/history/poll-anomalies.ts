@@ -11,10 +11,10 @@ import { VersionOrder } from './version-order.ts';
 export interface PollJump {
   readonly log: ObservedLog;
   /**
-   * The part of the history in which the consumer skipped or repeated offsets. `internal` means within one poll or
-   * transaction. `assigned` means between two polls of a consumer without a group. `group` means between two polls of a
-   * group member; the group may have changed the member's position. `commit` means that the consumer committed an
-   * offset that differs from its position.
+   * Where the consumer skipped or repeated offsets. `internal` means within one poll or transaction. `assigned` means
+   * between two polls of a consumer without a group. `group` means between two polls of a group member; the group may
+   * have changed the member's position. `commit` means that the consumer committed an offset that differs from its
+   * position.
    */
   readonly scope: 'internal' | 'assigned' | 'group' | 'commit';
   readonly process: number;
@@ -115,7 +115,8 @@ function followPoll(
     const last = offsets.at(-1);
     if (to === undefined || last === undefined) continue;
     const position = positionIn(consumer, log);
-    // If the transaction has polled this partition before, `findInternalJumps` reports skipped and repeated offsets.
+    // If the transaction has polled this partition before, `findInternalJumps` reports the skipped or repeated offsets
+    // instead.
     if (position !== undefined && position.next !== to && jumped?.has(log) !== true)
       jumps.push({ log, scope, process, from: position.next, to, fromLine: position.line, line });
     jumped?.add(log);
@@ -151,8 +152,8 @@ function followCommit(
   }
 }
 
-// The following functions report consumers that got a value twice. These functions also report a value that a
-// consumer skipped but another client polled. `loss-anomalies.ts` reports values that no client polled.
+// The following functions report consumers that got a value twice. These functions also report a skipped value if
+// another client has polled it. `loss-anomalies.ts` reports values that no client polled.
 
 const names = {
   internal: { back: 'internal-nonmonotonic-poll', over: 'internal-poll-skip' },

@@ -38,7 +38,7 @@ export function findOffsetAnomalies(order: VersionOrder, report: AnomalyReport):
 }
 
 /**
- * Returns true if the value has two offsets. With acks=leader, this can happen in a correct log. The log can lose an
+ * Returns true if the value has two offsets. With acks=leader, this can happen in a correct log: the log can lose an
  * acknowledged value, and a retry can store the value again.
  */
 function isTwice({ places, acknowledgedOffset, isPolled }: ObservedValue): boolean {

@@ -61,7 +61,7 @@ export class VersionOrder {
     return (sorted[firstAtOrAbove(sorted, from)]?.offset ?? Infinity) < to;
   }
 
-  /** Returns true if compaction, retention or a request may have deleted the value. */
+  /** Returns true if compaction, retention or a request to delete records may have deleted the value. */
   mayVanish(value: ObservedValue): boolean {
     const offset = highestOffsetOf(value) ?? value.acknowledgedOffset;
     // A value with an unknown offset may be before the log start offset, so it may have been deleted.

@@ -231,8 +231,8 @@ export interface HealthFinding {
 
 export interface GetHealthRequest {
   /**
-   * The metadata of the node must have at least this revision. If the metadata is older, the node waits up to
-   * `maxWaitMs` before it responds.
+   * The node's copy of the cluster metadata must have at least this revision. If the copy is older, the node waits up
+   * to `maxWaitMs` before it responds.
    */
   readonly revisionMin?: LogIndex;
   readonly maxWaitMs?: number;

@@ -47,7 +47,7 @@ function revisionResponseCodec(type: RevisionMessageType): Codec<RevisionRespons
 
 const wire = odradek.v1;
 
-/** Topics are identified by name. */
+/** A resource that has configs. A topic is identified by its name, not by its id. */
 export type NamedResource =
   | { readonly scope: 'cluster' }
   | { readonly scope: 'broker'; readonly brokerId: BrokerId }

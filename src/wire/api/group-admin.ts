@@ -49,8 +49,8 @@ export interface ListGroupsRequest {
    */
   readonly internalPartition: number | undefined;
   /**
-   * The response contains only groups with a committed offset for this topic. If the topic id is undefined, the
-   * response contains all groups.
+   * The response contains only groups with a committed offset for this topic. If the topic id is undefined, this filter
+   * does not apply.
    */
   readonly topicId?: TopicId | undefined;
   readonly includeLag?: boolean;
@@ -65,7 +65,7 @@ export interface GroupListing {
   readonly memberCount: number;
   readonly partitionCount: number;
   readonly coordinatorId: BrokerId;
-  /** Sum of the lags of all partitions; undefined if the lag is unknown or was not requested. */
+  /** The group's lag, summed over all its partitions; undefined if the lag is unknown or was not requested. */
   readonly totalLag?: number | undefined;
   /** Committed offsets of the group. The field is set only when a coordinator responds to another node. */
   readonly positions?: readonly GroupPositions[];
@@ -109,7 +109,7 @@ export interface MemberDescription {
   readonly isMoving: boolean;
 }
 
-/** A field is undefined if its value is unknown or does not exist. */
+/** The progress of a group in one partition. A field is undefined if its value is unknown or does not exist. */
 export interface GroupPartitionDescription {
   readonly topicId: TopicId;
   readonly topic: string;
@@ -262,8 +262,8 @@ const watchMsMin = 100;
 const offsetsPerResetMax = 20_000;
 
 /**
- * Reads the partitions to reset or delete. A request never needs more selectors than a group has committed offsets, so
- * the same limit applies.
+ * Decodes the partitions whose offsets the request resets or deletes. `offsetsPerResetMax` also limits the selectors,
+ * because a request needs at most one selector per committed offset.
  */
 function selectorsFromWire(wires: readonly odradek.v1.TopicPartitions.$Properties[]): readonly PartitionSelector[] {
   if (wires.length > 0) checkLength('partitions', wires, offsetsPerResetMax);

@@ -201,8 +201,8 @@ export function partitionWithLeaderEpochFrom(field: string, wire: WirePlace): Pa
 }
 
 /**
- * Returns the expected end offset of a batch. Error messages identify the batch by the name of its field (`list`) and
- * by its position in that field (`at`).
+ * Returns the expected end offset of a batch. Error messages identify the batch as `list[at]`, where `list` is the name
+ * of a repeated field.
  */
 export function expectedEndOffsetFrom(
   list: string,

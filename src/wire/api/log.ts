@@ -74,7 +74,10 @@ export function produceFrameBefore(frame: ProduceFrame): Uint8Array {
 
 const v1 = odradek.v1;
 
-/** `subscription` and `result` are fields of the response, and `batches` is a field of the result. */
+/**
+ * Protobuf field numbers. `subscription` and `result` are fields of the response, and `batches` is a field of the
+ * result.
+ */
 const fetchField = { subscription: 1, result: 2, batches: 6 } as const;
 
 const acks = enumNames<AcksName>({ all: v1.Acks.ACKS_ALL, leader: v1.Acks.ACKS_LEADER, none: v1.Acks.ACKS_NONE });

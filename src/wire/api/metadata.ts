@@ -88,8 +88,8 @@ export interface WatchMetadataRequest {
 }
 
 /**
- * One message of a stream of metadata. The stream contains changes or the complete metadata. If this data is too large
- * for one message, it is divided into several messages.
+ * One message of the WatchMetadata stream. Each update contains either changes or the complete metadata. The node
+ * divides a large update into several messages.
  */
 export interface MetadataChange {
   readonly revision: LogIndex;

@@ -25,7 +25,7 @@ export interface LogDirsRequest {
   /** An empty name selects all topics. */
   readonly topic: string;
   readonly omitLogs: boolean;
-  /** If true, the response contains only the traffic of each broker. */
+  /** If true, the response contains only each broker's traffic with clients. */
   readonly trafficOnly?: boolean;
 }
 
@@ -42,7 +42,7 @@ export interface BrokerLogDirs {
   readonly traffic: ClientTraffic | undefined;
 }
 
-/** Traffic between a broker and its clients since the start of the broker. */
+/** Traffic between a broker and its clients since the broker started. */
 export interface ClientTraffic {
   readonly recordsIn: number;
   readonly bytesIn: number;

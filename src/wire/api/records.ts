@@ -20,8 +20,8 @@ export type JsonValue =
 type WireValue = google.protobuf.Value.$Properties;
 
 /**
- * Maximum nesting depth of a JSON value. protobufjs decodes messages up to a depth of 100, and each JSON object needs
- * three nested messages.
+ * Maximum nesting depth of a JSON value. protobufjs decodes messages up to a depth of 100, and each level of JSON
+ * objects needs three nested protobuf messages.
  */
 export const jsonDepthMax = 30;
 
@@ -99,7 +99,7 @@ export interface ReadRequest {
   readonly follow: boolean;
   readonly rendering: RenderingName;
   /**
-   * Maximum size of a record in the response. The node shortens larger records. The value is undefined if there is no
+   * Maximum size of a record in the response. The node truncates larger records. The value is undefined if there is no
    * limit.
    */
   readonly recordBytesMax?: number | undefined;
@@ -118,7 +118,7 @@ export interface RenderedRecord {
   readonly headers: readonly { readonly name: string; readonly value: FieldToWrite }[];
   /** Fields that the node could not convert to the requested form, each with the reason. */
   readonly notRendered: readonly string[];
-  /** Size of the complete record; undefined if the node has not shortened the record. */
+  /** Original size of the record; undefined if the node has not truncated the record. */
   readonly completeBytes?: number | undefined;
 }
 

@@ -145,7 +145,7 @@ export const listUsersResponseCodec: Codec<ListUsersResponse> = messageCodec(
   }),
 );
 
-/** The codec does not validate the password, because the error messages of the codec contain the invalid value. */
+/** The codec does not validate the password, because its error message would reveal the password. */
 export const setPasswordRequestCodec: Codec<SetPasswordRequest> = messageCodec(
   wire.SetPasswordRequest,
   ({ passwordHashes, ...request }) => ({ ...request, passwordHashes: [...passwordHashes] }),

@@ -1,7 +1,7 @@
 /**
  * Messages of `odradek.v1.TopicService`, and messages of `odradek.v1.ClusterService` about leader elections and
- * reassignments. The codecs reject a value only if it cannot be stored in a command. The controller does all other
- * validation.
+ * reassignments. The codecs reject a value only if a controller command cannot represent it. The controller does all
+ * other validation.
  */
 import { parseBrokerId, parseDirectoryId, parseTopicId, type BrokerId, type TopicId } from '../../base/ids.ts';
 import { parseLeaderEpoch, parseLogIndex, parsePartitionEpoch, type LogIndex } from '../../base/positions.ts';

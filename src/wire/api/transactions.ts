@@ -51,7 +51,8 @@ export const groupsPerTransactionMax = 100;
 export interface ListTransactionsRequest {
   readonly page: PageRequest;
   /**
-   * Partition of `__transactions`. If the number is undefined, the response contains all transactions of the cluster.
+   * Lists only the transactions in this partition of `__transactions`. If the field is undefined, the response contains
+   * all transactions of the cluster.
    */
   readonly internalPartition: number | undefined;
 }

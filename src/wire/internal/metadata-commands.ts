@@ -1,6 +1,6 @@
 /**
- * Commands for the controller: `odradek.internal.v1.MetadataRequest`. The codecs reject a value only if it cannot be
- * stored in a command. The controller does all other validation.
+ * Commands for the controller: `odradek.internal.v1.MetadataRequest`. The codecs reject a value only if a command
+ * cannot represent it. The controller does all other validation.
  */
 import { assertUnreachable } from '../../base/assert.ts';
 import { parseClusterId, parseDirectoryId, parseGroupId, parseIncarnationId, parseTopicId } from '../../base/ids.ts';

@@ -69,7 +69,7 @@ export function* hidePasswords(records: Iterable<MetadataRecord>): Iterable<Meta
 }
 
 /**
- * Every record with password hashes contains a mechanism name with this prefix. An entry without this text has no
+ * Every record with password hashes contains a mechanism name with this prefix. A log entry without this text has no
  * password hashes.
  */
 const mechanismPrefix = 'SCRAM-';

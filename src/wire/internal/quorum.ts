@@ -1,6 +1,6 @@
 /**
- * Implements the codecs that a voter needs (`quorum/codecs.ts`), and creates the status of a rejected connection
- * between voters.
+ * Implements the codecs that a voter needs (`quorum/codecs.ts`), and creates the gRPC status with which a voter rejects
+ * a connection.
  */
 import type { Status } from '../../base/status.ts';
 import type { HelloProblem } from '../../raft/messages.ts';

@@ -94,10 +94,7 @@ export function foundingSetToWire(set: FoundingSet): WireFoundingSet {
   return { clusterId: set.clusterId, voters: set.voters.map(voterToWire) };
 }
 
-/**
- * The cluster id must be the hash of the voters. This function does not check it, because `checkFoundingSet` does so
- * later.
- */
+/** The cluster id must be the hash of the voters. `checkFoundingSet` checks this later, so this function does not. */
 export function foundingSetFromWire(message: WireFoundingSet): FoundingSet {
   return {
     clusterId: valueOrFail('cluster_id', parseClusterId(message.clusterId ?? '')),
@@ -276,7 +273,10 @@ export const peerFrameCodec: Codec<PeerFrame> = messageCodec(
   },
 );
 
-/** Messages from the voter that accepted the stream. An undefined message only shows that the voter is running. */
+/**
+ * Messages from the voter that accepted the stream. A response without a Raft message (`undefined`) only shows that the
+ * voter is running.
+ */
 export const peerReplyCodec: Codec<RaftMessage | undefined> = messageCodec(
   wire.ConverseResponse,
   (message) => (message === undefined ? {} : { raft: raftMessageToWire(message) }),

@@ -245,7 +245,7 @@ function attachFromWire(conversation: ReplicationSession, attach: Properties<'Re
   };
 }
 
-/** Maximum number of batches per producer, because a producer snapshot stores this number in one byte. */
+/** Maximum number of recent batches in the state of one producer. A producer snapshot stores the count in one byte. */
 const storedBatchesMax = 255;
 
 function producerFromWire(producer: Properties<'ReplicaProducer'>): ProducerState {
@@ -394,8 +394,8 @@ function writeNumbers(writer: ReverseWriter, numbers: readonly PartitionNumber[]
 }
 
 function writeMessage(writer: ReverseWriter, { number, message }: PartitionMessageFrame<PartitionMessage>): void {
-  // The content of a push includes its batches. `writer.length` already counts these batches (`followingBytes`), so
-  // `lengthBefore` must be 0 for a push.
+  // The encoded length of a push must include its batches. `writer.length` already counts these batches
+  // (`followingBytes`), so `lengthBefore` must be 0 for a push.
   const lengthBefore = message.type === 'push' ? 0 : writer.length;
   writeBody(writer, message);
   // `placedAt` has the highest field number, but is encoded before the batches of a push. The reason is that the
