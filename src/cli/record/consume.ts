@@ -4,7 +4,6 @@
 import type { AdminOffsets, PartitionOffsets } from '../../client/admin/offsets.ts';
 import type { OdradekClient } from '../../client/client.ts';
 import type { ConsumedRecord } from '../../client/consumer/record.ts';
-import { OdradekError } from '../../client/errors.ts';
 import type { PartitionName } from '../../client/topic-partition.ts';
 import { delay } from '../../ports/clock.ts';
 import { outageLog, outageMsMaxOf, withClient, type CommandContext } from '../cluster-client.ts';
