@@ -68,7 +68,7 @@ export function formatTime(timeMs: number): string {
   return local.toISOString().replace('T', ' ').replace('Z', '');
 }
 
-/** Returns the local time zone at this time, such as `UTC+01:00`. */
+/** Returns the UTC offset of the local time zone at `timeMs`, such as `UTC+01:00`. */
 export function formatTimeZone(timeMs: number): string {
   const minutes = -new Date(timeMs).getTimezoneOffset();
   if (Number.isNaN(minutes)) return '';

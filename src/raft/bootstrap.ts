@@ -299,9 +299,9 @@ export class RaftBootstrap implements StateMachine<BootstrapEvent, BootstrapEffe
   }
 
   /**
-   * Replies to a request while this voter belongs to no cluster. A request of the founder may arrive late, after the
-   * directory of the founder was wiped. This voter therefore asks the founder for its current directory id. It replies
-   * `fresh` only if the request contains that id.
+   * Replies to a request while this voter belongs to no cluster. The founder is the voter that creates the cluster. A
+   * request may arrive after the founder's directory was wiped, so this voter asks the founder which directory id the
+   * founder has now. The reply is `fresh` only if the request contains that id.
    */
   #replyAsFresh(
     state: Extract<BootstrapState, { name: 'waiting-for-founder' }>,

@@ -76,10 +76,7 @@ export function clusterService(options: ClusterServiceOptions): Service {
           revision,
         });
       }),
-      /**
-       * `GetHealth` works without a quorum. If the quorum has no leader, the revision cannot change, so the wait for
-       * `revisionMin` ends early.
-       */
+      /** `GetHealth` needs no quorum. Without a quorum leader, the wait for `revisionMin` ends early. */
       GetHealth: unaryMethod(getHealthRequestCodec, getHealthResponseCodec, async (context, request) => {
         const { revisionMin, maxWaitMs = 0 } = request;
         const wait = { waitMs: maxWaitMs, endsEarly: () => !hasLeader(describeQuorum()) };

@@ -223,8 +223,8 @@ export class GroupCoordinatorService implements GroupCoordinators {
   }
 
   /**
-   * Observes the log end of each partition of the internal topic. If this broker becomes the coordinator of a
-   * partition, the observations show when the previous coordinator wrote its last records.
+   * Records the log end of each partition of the internal topic, with the current time. If this broker later becomes
+   * the coordinator of a partition, these times show when the previous coordinator wrote its last records.
    */
   #observeLogEnds(): void {
     const { clock, partitionHandles, quorum } = this.#options;

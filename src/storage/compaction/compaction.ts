@@ -263,8 +263,7 @@ export class LogCompaction {
     throttle: ReadThrottle,
   ): Promise<Offset | Interruption> {
     const decompression = new DecompressionThrottle(throttle);
-    // `upTo` can be within a batch. The reader omits that batch, so the next pass must start at the base offset of the
-    // batch.
+    // `upTo` can be within a batch. The reader omits that batch, so the next pass must start with that batch.
     let end = from;
     const interruption = await this.#visitBatches({ from, upTo }, throttle, async (borrowedBatch) => {
       const header = new BatchHeader(borrowedBatch);

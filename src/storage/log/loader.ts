@@ -71,8 +71,8 @@ const copiedAtOnceBytes = 1024 * 1024;
 const droppedDigits = 10;
 
 /**
- * Removes from the `.stamps` file the header checksums of batches that were never written. New batches will be written
- * at the same positions.
+ * Removes from the `.stamps` file the header checksums of batches that were never written. New batches will take their
+ * positions in the segment, and would not match the old checksums.
  */
 async function acceptCleanTail(folder: LogFolder, { build }: FoundTail): Promise<RecoveredTail> {
   const keptBytes = await folder.use(build.base, 'stamps', async (file) => {
