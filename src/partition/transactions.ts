@@ -260,7 +260,10 @@ export function numbersOf({ coordinatorEpochs, open, ended, aborted }: Transacti
 const openNumbers = 3;
 const endedNumbers = 2;
 
-/** Reverses `numbersOf`. Returns undefined if the length of the list does not match the counts in it. */
+/**
+ * Reverses `numbersOf`. The list contains the counts of open, ended and aborted transactions, followed by their data.
+ * Returns undefined if the list is too short or too long for these counts.
+ */
 export function transactionsFrom(numbers: readonly number[]): TransactionTable | undefined {
   const coordinatorEpochs = numbers.slice(0, transactionPartitions);
   const [openCount = NaN, endedCount = NaN, abortedCount = NaN, ...rest] = numbers.slice(transactionPartitions);

@@ -42,8 +42,8 @@ export class Incarnation {
   }
 
   /**
-   * Runs `action` as code of this process. If the process is paused, the action waits until it resumes. If the process
-   * has ended, the action never runs.
+   * Runs `action` in this simulated process. If the process is paused, the action waits until it resumes. If the
+   * process has ended, the action never runs.
    */
   enter(action: () => void): void {
     if (this.#state === 'dead') return;

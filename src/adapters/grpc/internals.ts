@@ -58,9 +58,9 @@ function isStream(value: unknown): boolean {
 }
 
 /**
- * Enlarges the receive window of each stream. By default, a client can send only 64 KiB per round trip. This allows 0.5
- * GB/s on loopback, but less than 1 MB/s with a round trip of 100 ms. The caller must call this function before grpc-js
- * creates the HTTP/2 server.
+ * Enlarges the receive window of each stream. By default, a client can send only 64 KiB per round trip. With this
+ * default, a stream reaches 0.5 GB/s on loopback, but less than 1 MB/s if a round trip takes 100 ms. The caller must
+ * call this function before grpc-js creates the HTTP/2 server.
  */
 export function widenStreamWindows(server: Server, windowBytes: number): Result<void, MissingInternal> {
   const options = internalField(server, 'commonServerOptions');

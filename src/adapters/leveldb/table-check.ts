@@ -85,7 +85,7 @@ const fragmentHeadBytes = 7;
 
 type Tables = Map<number, LiveTable>;
 
-/** Readers for the fields of an edit. The keys are the tags of the fields. */
+/** Readers for the fields of a version edit, which is one record of the MANIFEST file. The keys are the field tags. */
 const readersByTag: ReadonlyMap<number, (bytes: LevelBytes, live: Tables) => void> = new Map([
   [1, (bytes) => void bytes.takePrefixed()], // the name of the comparator
   [2, (bytes) => void bytes.varint()], // the number of the write-ahead log

@@ -69,8 +69,8 @@ export class ProducerBatch implements ClosedBatch {
   }
 
   /**
-   * True if the batch was sent only once. If it was sent several times, the network may still be using the bytes of the
-   * encoder for an earlier attempt.
+   * True if the batch was sent only once. If it was sent several times, an earlier attempt may still be reading from
+   * the encoder's buffer.
    */
   get mayReuseEncoder(): boolean {
     return this.#timesSent === 1;

@@ -238,8 +238,7 @@ export class LogCompaction {
       total.bytesBefore += sizeOf(group);
       total.bytesAfter += summary.sizeBytes;
     }
-    // An oversized batch stays unchanged, so it can still contain deleted records. In that case, the tombstones of this
-    // pass must not expire.
+    // A skipped oversized batch can still contain deleted records. In that case, the tombstones must not expire.
     const finished = {
       upTo,
       atMs: request.nowMs,

@@ -202,8 +202,8 @@ export interface LogReaderOptions {
 const cursorsMax = 64;
 const nothing = new Uint8Array(0);
 /**
- * Maximum number of inspections of a segment during one read. A wrong index can cause one inspection, and damage can
- * cause another. More inspections are needed only if the disk returns different data on each read.
+ * How often one log read may scan a segment for errors. A wrong index can cause one scan, and damage can cause a second
+ * scan. A third scan is needed only if the disk returns different bytes for the same position.
  */
 const inspectionsMax = 3;
 

@@ -75,8 +75,8 @@ export type PollLine = HistoryMoment & { readonly f: 'poll' } & (
 export type TransactionSend = HistoryPartition &
   Pick<SendTerms, 'key' | 'tombstone'> & { readonly f: 'send'; readonly value: HistoryValue | LocatedValue };
 /**
- * A poll in a transaction. The `invoke` line never contains the result of the poll. The second line also contains no
- * result if the transaction failed before the poll.
+ * A poll in a transaction. A history has one line for the start of a transaction (`invoke`), and one for its end. Only
+ * the end line contains the result of the poll. The result is missing if the transaction failed before the poll.
  */
 export type TransactionPoll = { readonly f: 'poll' } & (PollAnswer | { readonly value?: never });
 
