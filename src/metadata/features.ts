@@ -61,7 +61,7 @@ export const featureDefinitions: readonly FeatureDefinition[] = [
     name: 'metadata',
     levelMin: 1,
     levelMax: expectedEndOffsetLevel,
-    // A downgrade below this level is not allowed: an earlier release would ignore fields that are already in the
+    // From this level on, no downgrade is allowed: an earlier release would ignore fields that are already in the
     // metadata.
     permanentLevel: replicaIdentityLevel,
     doc: 'Format of the metadata log. This feature cannot be turned off.',

@@ -225,8 +225,9 @@ export class PeerAcceptor {
   readonly accept: StreamAcceptor = (incoming, stream) => this.#handlers(incoming, stream);
 
   /**
-   * Replies on the stream that the peer used last. The stream must have the directory id `to.directoryId` and
-   * flow-control credit. If there is no such stream, the acceptor drops the message.
+   * Replies on a stream of the peer that has the directory id `to.directoryId` and flow-control credit. If several
+   * streams qualify, the method takes the stream that the peer used last. If there is no such stream, the acceptor
+   * drops the message.
    */
   answer(to: PeerSender, message: RaftMessage): void {
     const [stream] =

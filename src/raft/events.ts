@@ -205,7 +205,10 @@ export type RaftEffect =
       readonly term: Term;
     }
   | { readonly type: 'proposal-refused'; readonly proposalId: ProposalId; readonly problem: ProposalProblem }
-  /** This voter lost the leadership. The next leader may commit the proposal's entry or overwrite it. */
+  /**
+   * This voter lost the leadership. The next leader may commit the proposal's entry or overwrite it. The outcome is
+   * also unknown if an installed snapshot covers the entry.
+   */
   | { readonly type: 'proposal-outcome-unknown'; readonly proposalId: ProposalId }
   | { readonly type: 'read-ready'; readonly readId: ReadId; readonly index: LogIndex }
   | { readonly type: 'read-refused'; readonly readId: ReadId; readonly problem: ReadProblem }

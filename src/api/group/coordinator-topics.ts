@@ -67,8 +67,9 @@ export function groupsTopicMissing(group: GroupId): ApiProblem {
 
 /**
  * Returns the replication factor of an internal topic, or undefined to use the default. The controller places replicas
- * on fenced brokers only with the default. While the cluster starts, few brokers are active, and the default could
- * result in a single copy of the records. The function then computes the factor from the number of registered brokers,
+ * on fenced brokers only with the default. While the cluster starts, only one broker may be active. The default could
+ * then result in a single copy of the records. In that case, the function computes the factor from the number of
+ * registered brokers,
  * so that the controller rejects the command.
  */
 function replicationFactorFor(image: MetadataImage): number | undefined {
