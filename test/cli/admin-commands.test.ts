@@ -94,6 +94,21 @@ describe('topic', () => {
     expect(stdout).toContain('topic carts was changed: 2 partitions, 2 replicas each');
   });
 
+  test('alter prints the configs that it has set or reset', async () => {
+    const cluster = await smallCluster();
+    const options = { config: ['retention.ms=1d', 'retention.bytes=1GiB'], reset: ['cleanup.policy'] };
+    const { stdout } = await cluster.run((context) => alterTopic(context, 'clicks', options));
+    expect(stdout).toContain('changed: 1 partition; set retention.ms, retention.bytes; reset cleanup.policy');
+  });
+
+  test('the JSON output of alter contains the number of replicas only if the command sets it', async () => {
+    const cluster = await smallCluster();
+    const jsonOf = async (options: Parameters<typeof alterTopic>[2]): Promise<unknown> =>
+      JSON.parse((await cluster.run((context) => alterTopic(context, 'orders', options), { output: 'json' })).stdout);
+    expect(await jsonOf({ partitions: '4', dryRun: true })).not.toHaveProperty('replicationFactor');
+    expect(await jsonOf({ replicas: '2', dryRun: true })).toHaveProperty('replicationFactor', 2);
+  });
+
   test('commands say that a Kafka config has no effect', async () => {
     const cluster = await smallCluster();
     const config = ['compression.type=zstd'];

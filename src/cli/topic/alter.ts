@@ -52,10 +52,13 @@ export async function alterTopic(context: CommandContext, name: string, options:
   const plain = { name, topicId, partitionCount: reply.partitionCount, altered: !validateOnly, isReady };
   const replicas = replicationFactor === undefined ? '' : `, ${counted(replicationFactor, 'replica')} each`;
   const size = counted(reply.partitionCount, 'partition') + replicas;
+  const changes = [size];
+  if (config.length > 0) changes.push(`set ${config.map((each) => readTopicConfig(each).name).join(', ')}`);
+  if (reset.length > 0) changes.push(`reset ${reset.join(', ')}`);
   await printDetails(context, {
     name,
-    plain: { ...plain, metadataRevision: revision },
-    text: () => `topic ${name} ${result}: ${size}${isReady || validateOnly ? '' : notReady}\n`,
+    plain: { ...plain, ...(replicationFactor !== undefined && { replicationFactor }), metadataRevision: revision },
+    text: () => `topic ${name} ${result}: ${changes.join('; ')}${isReady || validateOnly ? '' : notReady}\n`,
   });
   warnIgnoredConfigs(context.terminal, update.configs);
   await checkInSyncMin(context, name, update);
