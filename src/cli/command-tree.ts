@@ -633,7 +633,12 @@ function addSecurityCommands(root: Command, terminal: Terminal): void {
 }
 
 function addAccessCommands(root: Command, terminal: Terminal): void {
-  const user = root.command('user').description('Manage users that log in with a password');
+  const needsTls =
+    '\nPasswords, ACLs and limits apply only to clients that use TLS.\nIf a node accepts clients without TLS, these clients have full access.';
+  const user = root
+    .command('user')
+    .description('Manage users that log in with a password')
+    .addHelpText('after', needsTls);
   user.command('list').description('List the users that have a password').action(remoteAction(terminal, 'listUsers'));
   user
     .command('set <name>')
@@ -661,7 +666,8 @@ function addAccessCommands(root: Command, terminal: Terminal): void {
     .command('acl')
     .description(
       'Manage access rules (ACLs), which allow or deny operations of users on topics, groups and the cluster',
-    );
+    )
+    .addHelpText('after', needsTls);
   acl.command('list').description('List all ACLs').action(remoteAction(terminal, 'listAcls'));
   const operations = `
 Operations: all, read, write, create, delete, alter, describe, describe-configs, alter-configs.

@@ -193,4 +193,13 @@ export const cliMutants: readonly Mutant[] = [
     tests: ['test/cli/security.test.ts'],
     breaks: /join tells the user to start a new node/,
   },
+  {
+    id: 'CO29',
+    bug: 'the commands for users and ACLs do not warn that clients without TLS have full access',
+    file: 'src/cli/security/access.ts',
+    find: 'if (options.tls !== undefined) return;',
+    replace: 'if (options.brokers.length > 0) return;',
+    tests: ['test/cli/access.test.ts'],
+    breaks: /without TLS, the commands for users and ACLs warn/,
+  },
 ];

@@ -15,6 +15,18 @@ import { byteSize } from '../setting-types.ts';
 
 const passwordBytes = 18;
 
+/**
+ * Warns if the command has reached a node without using TLS. Either the node has no certificates, or it has the setting
+ * `security.accept_plaintext`. In the second case, the node does check the clients that use TLS.
+ */
+function warnIfPlaintext({ terminal, options }: CommandContext): void {
+  if (options.tls !== undefined) return;
+  terminal.err(
+    'the node does not enforce passwords, ACLs or limits for clients without TLS: these clients have full access\n' +
+      '  to require TLS, follow "Change a running cluster to TLS" in cluster/README.md\n',
+  );
+}
+
 export async function listUsers(context: CommandContext): Promise<void> {
   await printListing(context, {
     rows: await listAll(context, ({ security }) => security.users()),
@@ -26,6 +38,7 @@ export async function listUsers(context: CommandContext): Promise<void> {
     plain: (user) => user,
     whenEmpty: 'no user has a password; set one with: odradek user set NAME',
   });
+  warnIfPlaintext(context);
 }
 
 export async function setPassword(
@@ -44,6 +57,7 @@ export async function setPassword(
     plain: { user, ...created, metadataRevision: revision },
     text: () => shown,
   });
+  warnIfPlaintext(context);
 }
 
 export async function deleteUser(context: CommandContext, user: string): Promise<void> {
@@ -65,6 +79,7 @@ export async function deleteUser(context: CommandContext, user: string): Promise
       `deleted from ${user}: ${parts.join(', ')}\n` +
       `if ${user} also has a certificate or tokens, revoke them: add client/${user} to the file security/revoked on each node\n`,
   });
+  warnIfPlaintext(context);
 }
 
 interface DeletedAccess {
@@ -146,6 +161,7 @@ export async function limitUser(
       `limits of ${user} on each broker: produce ${produce ?? 'none'}, consume ${consume ?? 'none'}, ` +
       `requests ${requests ?? 'none'}, connections ${connections ?? 'none'}\n`,
   });
+  warnIfPlaintext(context);
 }
 
 export async function listLimits(context: CommandContext): Promise<void> {
@@ -163,6 +179,7 @@ export async function listLimits(context: CommandContext): Promise<void> {
     plain: (quota) => quota,
     whenEmpty: 'no user has a limit; set one with: odradek user limit NAME --produce 10MiB',
   });
+  warnIfPlaintext(context);
 }
 
 const aclColumns: readonly ListColumn<Acl>[] = [
@@ -173,13 +190,15 @@ const aclColumns: readonly ListColumn<Acl>[] = [
 ];
 
 export async function listAcls(context: CommandContext): Promise<void> {
+  const effect = context.options.tls === undefined ? '' : ', so only administrators can use topics and groups';
   await printListing(context, {
     rows: await listAll(context, ({ security }) => security.acls()),
     columns: aclColumns,
     nameOf: aclKey,
     plain: (acl) => acl,
-    whenEmpty: 'there are no ACLs, so only administrators can use topics and groups; see: odradek acl allow --help',
+    whenEmpty: `there are no ACLs${effect}; see: odradek acl allow --help`,
   });
+  warnIfPlaintext(context);
 }
 
 type AclChange = 'allow' | 'deny' | 'delete';
@@ -212,6 +231,7 @@ export async function changeAcls(
     },
     text: () => `${counted(changed.length, 'operation')} of ${user} on ${resource}: ${result}\n`,
   });
+  warnIfPlaintext(context);
 }
 
 /**
