@@ -27,8 +27,8 @@ test('a single-node dev cluster creates missing topics, and keeps their records'
   const conflict = await bench.run(['dev', '--ephemeral', '--port', String(port)]);
   expect(conflict).toMatchObject({ exitCode: 4 });
   expect(conflict.stderr).toContain(`another process uses 127.0.0.1:${port}`);
-  // Commands search for a cluster at this port.
-  expect(conflict.stderr).toContain('dev --port 7081');
+  // `make quorum` and `make up` do not use this port.
+  expect(conflict.stderr).toContain('dev --port 7071');
   expect(await second.end('SIGTERM')).toBe(0);
 });
 

@@ -143,11 +143,11 @@ export async function runDev(options: DevOptions, terminal: Terminal): Promise<v
 }
 
 /**
- * Suggests the port 7081, because commands also look for a cluster at this port if `-b` is omitted. If the user has
- * already tried this port, the suggestions continue with 7071, 7061 and so on.
+ * Suggests the port 7071, because `make quorum` and `make up` use the ports from 7081 to 7099. If the user has already
+ * tried this port, the suggestions continue with 7061, 7051 and so on.
  */
 function otherPort(port: string): string {
-  return `--port ${/^70[1-8]1$/.test(port) ? Number(port) - 10 : 7081}`;
+  return `--port ${/^70[1-7]1$/.test(port) ? Number(port) - 10 : 7071}`;
 }
 
 /** Waits until the node accepts requests, because the commands in the welcome text would otherwise fail. */
