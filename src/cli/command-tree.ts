@@ -891,8 +891,8 @@ async function withCluster(command: Command, terminal: Terminal, work: RemoteWor
   try {
     await work(await realContext(terminal, options), remoteCommands);
   } catch (error) {
-    const { explainMissingTls } = await import('./security/missing-tls.ts');
-    throw await explainMissingTls(error, options);
+    const { explainTlsMismatch } = await import('./security/tls-mismatch.ts');
+    throw await explainTlsMismatch(error, options);
   }
 }
 

@@ -32,6 +32,18 @@ test('a single-node dev cluster creates missing topics, and keeps their records'
   expect(await second.end('SIGTERM')).toBe(0);
 });
 
+test('a command with --user says that the node does not use TLS', async () => {
+  const port = await freeQuorumPort(1);
+  const cluster = await bench.dev(['--ephemeral', '--port', String(port)]);
+  const listTopics = () =>
+    bench.run(['-b', `127.0.0.1:${port}`, '--user', 'alice', 'topic', 'list'], { ODRADEK_PASSWORD: 'x' });
+  const { exitCode, stderr } = await listTopics();
+  expect(stderr).toContain(`the node at 127.0.0.1:${port} does not use TLS, but --user needs TLS`);
+  expect(exitCode).toBe(5);
+  await cluster.end('SIGINT');
+  expect((await listTopics()).stderr).toContain('no node answers');
+});
+
 test('three nodes in one process replicate, and an ephemeral cluster leaves no files behind', async () => {
   const port = await freeQuorumPort(3);
   const temporary = bench.folder();

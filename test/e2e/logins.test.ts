@@ -123,6 +123,12 @@ test('a command without credentials or without the CA explains which option is m
   expect(withoutCa.exitCode).toBe(5);
 });
 
+test('a command without the CA explains the missing option if the node also accepts clients without TLS', async () => {
+  const migrating = await bench.serve(bench.folder(), [`security.path=${folder}`, 'security.accept_plaintext=true']);
+  const words = ['-b', migrating.api, '--user', 'alice', 'topic', 'list'];
+  expect((await bench.run(words, { ODRADEK_PASSWORD: password })).stderr).toMatch(/is not trusted.*\n.*--ca FILE/);
+});
+
 test('clients of both APIs log in with a password, and no output contains the password', async () => {
   await admin(['user', 'set', 'alice', '--password-stdin'], `${password}\n`);
   await admin(['acl', 'allow', 'alice', 'read,write', 'topic:orders']);

@@ -1,21 +1,51 @@
 /**
- * Explains a failed connection when the node requires TLS but the command has no credentials.
+ * Explains a failed connection when only one side uses TLS: the node or the command.
  */
 import { networkInterfaces } from 'node:os';
 import { connect } from 'node:tls';
+import { clientNetwork } from '../../adapters/client-network.ts';
+import type { ChannelTls } from '../../adapters/grpc/options.ts';
 import { formatEndpoint, hostAndPort } from '../../base/endpoint.ts';
 import { CliError } from '../errors.ts';
 import { secureApiPort, type CommonOptions } from '../options.ts';
+import { fetchServerInfo } from '../server/local-cluster.ts';
 
 const handshakeMsMax = 1_000;
 
-/**
- * Replaces a connection error with an error that asks for credentials. Returns `error` unchanged if the command has
- * credentials, or if no node with TLS answers.
- */
-export async function explainMissingTls(error: unknown, options: CommonOptions): Promise<unknown> {
-  const { tls, brokers, isClusterNamed } = options;
-  if (tls !== undefined || !(error instanceof CliError) || error.failure.reason !== 'CANNOT_CONNECT') return error;
+/** Replaces a connection error if only one side uses TLS. Returns every other error unchanged. */
+export async function explainTlsMismatch(error: unknown, options: CommonOptions): Promise<unknown> {
+  if (!(error instanceof CliError) || error.failure.reason !== 'CANNOT_CONNECT') return error;
+  const { tls, brokers } = options;
+  return tls === undefined ? explainMissingTls(error, options) : explainPlaintextNode(error, brokers, tls);
+}
+
+async function explainPlaintextNode(error: CliError, brokers: readonly string[], tls: ChannelTls): Promise<CliError> {
+  // A node with `security.accept_plaintext` answers with and without TLS. The error then has another cause.
+  if ((await Promise.all(brokers.map(isSecureNode))).includes(true)) return error;
+  // These calls contain no credentials.
+  const network = clientNetwork();
+  const infos = await Promise.all(brokers.map((endpoint) => fetchServerInfo(network, endpoint, handshakeMsMax)));
+  const endpoint = brokers.find((_, at) => infos[at] !== undefined);
+  if (endpoint === undefined) return error;
+  const option = tlsOptionOf(tls);
+  return new CliError(
+    {
+      exit: 'not-authorised',
+      reason: 'AUTHENTICATION_FAILED',
+      message: `the node at ${endpoint} does not use TLS, but ${option} needs TLS`,
+      hint: `run the command without ${option};\nthe option can also come from a context, or from an environment variable that begins with ODRADEK_`,
+    },
+    error,
+  );
+}
+
+function tlsOptionOf({ login, token, identity }: ChannelTls): string {
+  if (login !== undefined) return '--user';
+  if (token !== undefined) return '--token-file';
+  return identity === undefined ? '--ca' : '--cert';
+}
+
+async function explainMissingTls(error: CliError, { brokers, isClusterNamed }: CommonOptions): Promise<CliError> {
   const isNamed = isClusterNamed !== false;
   const endpoints = isNamed ? brokers : [...brokers, ...ownEndpoints()];
   const areSecure = await Promise.all(endpoints.map(isSecureNode));
