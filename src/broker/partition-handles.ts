@@ -116,8 +116,11 @@ export type FetchOutcome =
       readonly aborted?: readonly AbortedTransaction[] | undefined;
     })
   | { readonly type: 'refused'; readonly problem: FetchProblem }
-  /** The records with these offsets are damaged on this replica. Another replica may have the undamaged records. */
-  | { readonly type: 'damaged'; readonly from: Offset; readonly to: Offset }
+  /**
+   * The records from `from` to `to` (exclusive) are damaged on this replica. `canRetry` is true if this replica stops
+   * serving the partition, and another replica can serve the next fetch.
+   */
+  | { readonly type: 'damaged'; readonly from: Offset; readonly to: Offset; readonly canRetry: boolean }
   /** The fetch was cancelled, or the replica was removed, or the replica has failed. */
   | { readonly type: 'gone' };
 

@@ -71,6 +71,14 @@ export function isOnlyReplica({ replicas }: PartitionMetadata, broker: BrokerId)
   return replicas.every(({ brokerId, isJoining }) => (brokerId === broker) !== isJoining);
 }
 
+/** Returns true if a running replica on another broker has all committed records, and may lead the partition. */
+export function canOtherReplicaLead({ replicas, electable }: PartitionMetadata, broker: BrokerId): boolean {
+  return replicas.some(
+    ({ brokerId, isActive, isJoining }) =>
+      brokerId !== broker && isActive && !isJoining && electable.includes(brokerId),
+  );
+}
+
 /**
  * Returns true if at least `min.insync.replicas` replicas are in sync (P7). A replica that the leader has only proposed
  * does not count, because the controller may reject the proposal.

@@ -117,6 +117,22 @@ const repairPlans: readonly (Plan & Pick<Mutant, 'file'>)[] = [
     replace: 'if (from < log.localLogStartOffset || from >= log.logEndOffset) return;',
     breaks: /P9: a damaged range that no/,
   },
+  {
+    id: 'L16',
+    bug: 'a consumer fails on damaged records although another replica can lead',
+    file: 'src/broker/replication/replica-requests.ts',
+    find: 'metadata !== undefined && canOtherReplicaLead(metadata, brokerId);',
+    replace: 'false;',
+    breaks: /a consumer reads all records without an error/,
+  },
+  {
+    id: 'L17',
+    bug: 'a consumer retries on damaged records although no other replica can lead',
+    file: 'src/partition/metadata.ts',
+    find: 'brokerId !== broker && isActive',
+    replace: 'isActive',
+    breaks: /gets records-damaged if/,
+  },
 ];
 
 export const brokerMutants: readonly Mutant[] = [

@@ -3,7 +3,9 @@
  * clients.
  */
 import { expect, test } from 'vitest';
+import { fetchErrorCode, kafkaErrorCode } from '../../src/kafka/errors.ts';
 import { deleteTopicRequestCodec } from '../../src/wire/api/topics.ts';
+import { ClientProcess } from '../client/client-process.ts';
 import { testBatch } from '../partition/batch-fixture.ts';
 import { LogCluster } from './log-cluster.ts';
 
@@ -24,6 +26,33 @@ function flip(log: LogCluster, node: number, files: RegExp, count = 3): void {
 
 const reached = (log: LogCluster, what: string): number => log.cluster.simulation.world.reached.get(what);
 
+/** Writes each text of `sent` as one record, and returns a function that reads until the end or the first error. */
+async function writtenByClient(seed: number, assignment: readonly number[]) {
+  const log = await new LogCluster(seed, [assignment], { separateBrokers: assignment.length }).start();
+  const machine = new ClientProcess(log.cluster);
+  const client = await machine.connect();
+  const producer = client.producer({ compression: 'none' });
+  for (const value of sent) await machine.run(() => producer.send('orders', { value }));
+  const consume = () =>
+    machine.run(async () => {
+      const consumer = client.consumer({ topics: ['orders'], outageMsMax: 20_000 });
+      const texts: string[] = [];
+      try {
+        while (texts.length < sent.length) texts.push(String((await consumer.next())?.value));
+        return { texts, error: undefined };
+      } catch (error) {
+        return { texts, error };
+      }
+    });
+  return { log, machine, consume };
+}
+
+async function firstFetchError(log: LogCluster) {
+  let read = await log.fetch(4, 0, 0);
+  while (read.problem === undefined && read.next < sent.length) read = await log.fetch(4, 0, read.next);
+  return read.problem;
+}
+
 test('flipped bits on a follower are found without a reader, and repaired', async () => {
   const log = await written(31, [4, 5, 6]);
   flip(log, 5, /partitions\/.*\.log$/);
@@ -39,7 +68,7 @@ test('flipped bits on a follower are found without a reader, and repaired', asyn
 test('a leader that finds damage lets another replica lead, is repaired, and leads again', async () => {
   const log = await written(32, [4, 5, 6]);
   flip(log, 4, /partitions\/.*\.log$/, 5);
-  // A client reads the damaged records before the scrubber finds them, and gets an error.
+  // A client reads the damaged records before the scrubber finds them, and gets a retriable error.
   const texts = await log.recordTexts(4, 0);
   expect(texts).toEqual(sent.slice(0, texts.length));
   expect(texts.length).toBeLessThan(sent.length);
@@ -47,6 +76,48 @@ test('a leader that finds damage lets another replica lead, is repaired, and lea
   expect(reached(log, repairedLogLine)).toBeGreaterThan(0);
   expect(await log.recordTexts(4, 0)).toEqual(sent);
   expect(await log.tryProduce(4, 0, testBatch('after'))).toMatchObject({ problem: undefined });
+});
+
+test('a consumer reads all records without an error if only the leader has damage', async () => {
+  const { log, consume } = await writtenByClient(38, [4, 5, 6]);
+  flip(log, 4, /partitions\/.*\.log$/);
+  expect(await consume()).toEqual({ texts: sent, error: undefined });
+  await log.cluster.run(5_000);
+  expect(reached(log, repairedLogLine)).toBeGreaterThan(0);
+});
+
+test('a Kafka consumer gets OFFSET_NOT_AVAILABLE for damaged records if another replica can lead', async () => {
+  const log = await written(39, [4, 5, 6]);
+  flip(log, 4, /partitions\/.*\.log$/);
+  const problem = await firstFetchError(log);
+  expect(problem?.message).toContain('are damaged on this replica');
+  expect(fetchErrorCode(kafkaErrorCode(problem?.error ?? 'internal'))).toBe(78);
+});
+
+test('a consumer gets records-damaged if the partition has only one replica', async () => {
+  const { log, consume } = await writtenByClient(40, [4]);
+  flip(log, 4, /partitions\/.*\.log$/, 1);
+  const { texts, error } = await consume();
+  expect(error).toMatchObject({ code: 'records-damaged', retriable: false });
+  expect(texts).toEqual(sent.slice(0, texts.length));
+  // The message must not tell the user to skip an intact record.
+  const damaged = texts.length;
+  expect(String(error)).toMatch(new RegExp(`offsets ${damaged} to ${damaged} are .* at offset ${damaged + 1}$`));
+});
+
+test('a fetch gets records-damaged if the other replica is stopped', async () => {
+  const log = await written(42, [4, 5]);
+  log.cluster.nodes[4]?.powerCut();
+  await log.cluster.run(5_000);
+  flip(log, 4, /partitions\/.*\.log$/);
+  expect(await firstFetchError(log)).toMatchObject({ error: 'records-damaged' });
+});
+
+test('a consumer warns and then fails if the same records are damaged on all replicas', async () => {
+  const { log, machine, consume } = await writtenByClient(41, [4, 5, 6]);
+  for (const node of [4, 5, 6]) flip(log, node, /partitions\/.*\.log$/, 300);
+  expect(await consume()).toMatchObject({ texts: [], error: { facts: { option: 'outageMsMax' } } });
+  expect(machine.output).toContainEqual(expect.stringMatching(/^warn: /));
 });
 
 test('a complete segment file that is missing after a restart is restored', async () => {

@@ -174,10 +174,7 @@ export function outcomeProblem(
     case 'outcome-unknown':
       return unknownOutcomeProblem(end.why);
     case 'damaged':
-      return {
-        error: 'records-damaged',
-        message: `the offsets ${end.from} to ${end.to} are damaged on this replica; read from another replica, or skip them`,
-      };
+      return damageProblem(end);
     case 'gone':
       return {
         error: 'leader-not-available',
@@ -186,6 +183,16 @@ export function outcomeProblem(
     default:
       return assertUnreachable(end);
   }
+}
+
+function damageProblem({ from, to, canRetry }: Extract<FetchOutcome, { type: 'damaged' }>): PartitionError {
+  const damage = `the offsets ${from} to ${to - 1} are damaged on this replica`;
+  if (canRetry)
+    return { error: 'offset-not-here', message: `${damage}; refresh the metadata, and read from the leader` };
+  return {
+    error: 'records-damaged',
+    message: `${damage}, and no other replica can lead; if the partition has other replicas, start their brokers and wait for the repair; otherwise, continue at offset ${to}`,
+  };
 }
 
 function notLeader({ image, place }: PartitionContext, { leader, leaderEpoch }: NotLeader): PartitionError {

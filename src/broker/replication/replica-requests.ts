@@ -15,6 +15,7 @@ import type {
   PartitionEvent,
   RequestId,
 } from '../../partition/events.ts';
+import { canOtherReplicaLead } from '../../partition/metadata.ts';
 import type { ProducerState } from '../../partition/producer-state.ts';
 import type { OpenTransaction } from '../../partition/transactions.ts';
 import type { PartitionView } from '../../partition/view.ts';
@@ -316,7 +317,9 @@ export class ReplicaRequests implements PartitionHandle {
   #onReadProblem(requestId: RequestId, problem: ReadProblem): void {
     if (problem.type !== 'damaged') return this.#onFetched(requestId, { type: 'refused', problem: this.#outOfRange() });
     const { from, to } = problem.range;
-    this.#onFetched(requestId, { type: 'damaged', from, to });
+    const { metadata, brokerId } = this.#options.view;
+    const canRetry = metadata !== undefined && canOtherReplicaLead(metadata, brokerId);
+    this.#onFetched(requestId, { type: 'damaged', from, to, canRetry });
     this.#options.onDamage(from, to);
   }
 
