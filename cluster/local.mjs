@@ -223,6 +223,8 @@ async function findReasons(nodes) {
   if (dead !== undefined)
     fail(`${dead.name} has stopped; the last lines of ${dead.logFile} are:\n${lastLines(dead.logFile, 5)}`);
   const reasons = await Promise.all(nodes.map(findReason));
+  const removed = await findRemovedVoters(nodes.filter(({ kind }) => kind === 'voter'));
+  if (removed.length > 0) fail(removed.map(({ advice }) => advice).join('\n'));
   const waiting = nodes.filter(({ kind }, at) => kind === 'voter' && reasons[at] !== undefined);
   const ready = nodes.find((each) => each.kind === 'voter' && !waiting.includes(each));
   if (waiting.length > 0 && ready !== undefined) await checkDirectoryIds(waiting, ready);
@@ -234,20 +236,46 @@ async function findReasons(nodes) {
  * Such a voter never becomes ready. The function gets the stored ids from `ready`, a voter that is ready.
  */
 async function checkDirectoryIds(voters, ready) {
-  const storedVoters = await fetchVoters(ready.api);
-  for (const { id, name, api, peer, folder } of voters) {
+  const { voters: storedVoters = [] } = await fetchQuorum(ready.api);
+  for (const voter of voters) {
+    const { id, name, folder } = voter;
     const stored = storedVoters.find(({ nodeId }) => nodeId === id)?.directoryId;
     const actual = readDirectoryId(folder);
     if (stored === undefined || actual === undefined || stored === actual) continue;
     fail(`${name} is running, but does not vote, because ${shownPath(folder)}/ was deleted or replaced and has a new directory id.
 Remove the old voter from the quorum, and add the voter with its new directory id:
   npx odradek -b ${ready.api} quorum remove ${id} --directory ${stored}
-  npx odradek -b ${ready.api} quorum add ${id} --directory ${actual} --peer ${peer} --api ${api}`);
+  ${addCommand(voter, ready)}`);
   }
 }
 
-/** Returns the voters of the quorum, or an empty list if the node does not answer. */
-async function fetchVoters(api) {
+/**
+ * Returns the ids of the nodes in `voters` that were removed from the quorum, each with advice for the user. The
+ * function uses the voter list of the leader, because a removed node can still have the old list.
+ */
+async function findRemovedVoters(voters) {
+  const quorums = await Promise.all(voters.map(({ api }) => fetchQuorum(api)));
+  const [latest] = quorums
+    .filter(({ role }) => role === 'QUORUM_ROLE_LEADER')
+    .sort((left, right) => right.term - left.term);
+  if (latest === undefined) return [];
+  const leader = node('voter', latest.nodeId);
+  return voters
+    .filter(({ id, folder }) => readDirectoryId(folder) && !latest.voters.some(({ nodeId }) => nodeId === id))
+    .map((voter) => ({
+      id: voter.id,
+      advice: `node ${voter.id} is running, but is not a voter any more. Add the node to the quorum again:
+  ${addCommand(voter, leader)}`,
+    }));
+}
+
+/** Returns the command that asks the node `ready` to add `voter` to the quorum. */
+function addCommand({ id, api, peer, folder }, ready) {
+  return `npx odradek -b ${ready.api} quorum add ${id} --directory ${readDirectoryId(folder)} --peer ${peer} --api ${api}`;
+}
+
+/** Returns the state of the quorum as the node knows it, or an empty object if the node does not answer. */
+async function fetchQuorum(api) {
   try {
     const response = await fetch(pageUrl(api, 'odradek.v1.QuorumService/GetQuorum'), {
       method: 'POST',
@@ -255,9 +283,9 @@ async function fetchVoters(api) {
       body: '{}',
       signal: AbortSignal.timeout(pageMsMax),
     });
-    return (await response.json()).voters ?? [];
+    return await response.json();
   } catch {
-    return [];
+    return {};
   }
 }
 
@@ -305,9 +333,14 @@ async function status() {
   if (nodes.length === 0) fail('there is no cluster; start one with: make quorum');
   const running = known('voter').filter((each) => findProcess(each) !== undefined);
   const silent = await findSilent(nodes);
+  const removed = await findRemovedVoters(running.filter(({ api }) => !silent.has(api)));
+  const isRemoved = (voter) => removed.some(({ id }) => id === voter.id);
   // A command calls the nodes in this order. Nodes that do not answer come last, because the command would wait for
-  // them until its timeout.
-  const endpoints = running.map(({ api }) => api).sort((left, right) => silent.has(left) - silent.has(right));
+  // them until its timeout. Removed voters are not called, because their metadata is outdated.
+  const endpoints = running
+    .filter((each) => !isRemoved(each))
+    .map(({ api }) => api)
+    .sort((left, right) => silent.has(left) - silent.has(right));
   const run = (...words) => odradek(['-b', endpoints.join(','), ...words]);
   const quorum = running.length === 0 ? undefined : run('-o', 'json', 'quorum', 'status');
   const { clusterId, leaderId, term } = quorum?.status === 0 ? JSON.parse(quorum.stdout) : {};
@@ -323,7 +356,7 @@ async function status() {
     // A stopped node can still appear as active or as the leader until it has missed some heartbeats.
     if (pid === undefined && (isLeader || broker?.state === 'active')) undetected.push(name);
     if (pid === undefined) return [name, 'down', api, '-', '-', '-', '-'];
-    const role = kind === 'broker' ? '-' : isLeader ? 'leader' : 'voter';
+    const role = kind === 'broker' ? '-' : isRemoved(each) ? 'removed' : isLeader ? 'leader' : 'voter';
     const state = `pid ${pid}${silent.has(api) ? ' (no answer)' : ''}`;
     return [name, state, api, role, broker?.state, broker?.leaderCount, broker?.replicaCount];
   });
@@ -332,6 +365,7 @@ async function status() {
   if (quorum.status !== 0) fail(errorText(quorum.stderr));
   console.log(`\ncluster      ${clusterId}\nterm         ${term}`);
   if (typeof leaderId !== 'number') console.log('the quorum has no leader');
+  for (const { advice } of removed) console.log(`\n${advice}`);
   if (undetected.length > 0 && typeof leaderId === 'number')
     console.log(
       `\nThe cluster has not detected yet that ${undetected.join(' and ')} stopped. Try again in a few seconds.`,

@@ -305,6 +305,33 @@ describe('quorum', () => {
     expect(unknown).toMatchObject({ exit: 'not-found', message: 'the quorum has no voter 9; its voters are 1, 2, 3' });
   });
 
+  test.each([{ dryRun: true }, { yes: true }])(
+    'remove %o warns if the voter is a broker with replicas',
+    async (options) => {
+      const cluster = await smallCluster();
+      const { stderr, failure } = await cluster.run((context) => removeVoter(context, '2', options));
+      expect(failure).toBeUndefined();
+      expect(stderr).toMatch(/^warning: node 2 is also a broker with \d replicas.*\n.*`odradek broker drain 2`/);
+    },
+  );
+
+  test('remove does not warn if the voter is not a broker, or is a broker without replicas', async () => {
+    const cluster = new SimulatedCluster();
+    cluster.controller.addBrokers(2);
+    await cluster.start();
+    for (const id of ['2', '3']) {
+      const { stderr, failure } = await cluster.run((context) => removeVoter(context, id, { dryRun: true }));
+      expect([stderr, failure]).toEqual(['', undefined]);
+    }
+  });
+
+  test('health suggests quorum add only for a fenced broker that is not a voter', async () => {
+    const cluster = await smallCluster();
+    expect((await cluster.run(clusterHealth)).stdout).not.toContain('was removed from the quorum');
+    cluster.quorum = { ...cluster.quorum, voters: cluster.quorum.voters.filter(({ voterId }) => voterId !== 3) };
+    expect((await cluster.run(clusterHealth)).stdout).toMatch(/broker 3\n.* was removed from the quorum.*quorum add/);
+  });
+
   test('shell moves through the tree line by line, and continues after an error', async () => {
     const cluster = await smallCluster();
     const typed = ['ls', 'cd topics', 'ls', 'pwd', 'cat ordres', 'cat orders', 'cd ..', 'lss', '', 'exit', 'ls'];

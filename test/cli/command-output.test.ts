@@ -151,7 +151,7 @@ test('without a quorum leader, the list of brokers names the stopped brokers, an
   cluster.silentNodes = [1, 3];
   const { stdout, stderr } = await cluster.run(listBrokers);
   expect(stdout).toMatch(/1 {2}no-response .*\n.*2 {2}active .*\n.*3 {2}no-response .*\n.*4 {2}active/);
-  expect(stderr).toContain('no response from node 1, node 3; start the stopped nodes; `odradek cluster health`');
+  expect(stderr).toMatch(/no response from node 1, node 3; .*\n.*`odradek cluster health`/);
   const { stdout: described } = await cluster.run((context) => describeBroker(context, '3'), { output: 'json' });
   expect(JSON.parse(described)).toMatchObject({ brokerId: 3, state: 'no-response' });
 });

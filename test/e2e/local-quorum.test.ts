@@ -158,6 +158,25 @@ test.each([3, 2, 1])(
   },
 );
 
+// The status command calls voter 1 first, but a removed follower does not learn that it was removed.
+test('a removed voter is reported at once, and the printed command adds it again', async () => {
+  const run = (...words: string[]) => bench.run(['-b', `127.0.0.1:${firstPort + 1}`, '--timeout', '30s', ...words]);
+  if ((await quorumFrom(2)).leaderId === 1) await run('quorum', 'transfer', '2');
+  expect(await run('quorum', 'remove', '1', '--yes')).toMatchObject({ exitCode: 0 });
+
+  const { exitCode, stderr } = await local('quorum');
+  expect(exitCode).toBe(1);
+  expect(stderr).toContain('node 1 is running, but is not a voter any more');
+  const { stdout } = await local('status');
+  expect(stdout).toMatch(/^voter 1 .* removed /m);
+  expect(stdout).toMatch(/^voter [23] .* leader /m);
+  expect(stdout).toContain(stderr);
+
+  const add = /^ {2}npx odradek (.+)$/m.exec(stderr)?.[1]?.split(' ') ?? [];
+  expect(await bench.run([...add, '--timeout', '30s'])).toMatchObject({ exitCode: 0 });
+  expect(await local('quorum')).toMatchObject({ exitCode: 0, stderr: '' });
+});
+
 test('a stop leaves the data and no process', async () => {
   const { exitCode, stdout } = await local('down');
   expect(exitCode).toBe(0);

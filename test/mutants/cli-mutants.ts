@@ -202,4 +202,13 @@ export const cliMutants: readonly Mutant[] = [
     tests: ['test/cli/access.test.ts'],
     breaks: /without TLS, the commands for users and ACLs warn/,
   },
+  {
+    id: 'CO41',
+    bug: 'quorum remove does not warn that the broker on the same node will be fenced',
+    file: 'src/cli/cluster/quorum.ts',
+    find: 'await warnIfBrokerHasReplicas(context, id);',
+    replace: '',
+    tests: ['test/cli/admin-commands.test.ts'],
+    breaks: /warns if the voter is a broker with replicas/,
+  },
 ];

@@ -162,12 +162,17 @@ function brokerFindings({ quorum, image: { brokers, topics }, silentNodes }: Hea
   const problem = hasLeader
     ? `${lost.length === 1 ? 'is' : 'are'} fenced; a fenced broker has stopped, cannot reach the controller, or is still starting`
     : doNotRespond(lost.length);
+  // The metadata does not show whether a broker was a voter earlier.
+  const voterIds = new Set<NodeId>(quorum.voters.map(({ voterId }) => voterId));
+  const ifRemoved = lost.every(({ brokerId }) => voterIds.has(brokerId))
+    ? ''
+    : '. If the node was a voter and was removed from the quorum, add the voter again: odradek quorum add';
   return [
     {
       code: 'BROKER_FENCED',
       severity: 'warning',
       summary: `${lost.length} of ${of(brokers.size, 'broker')} ${problem}`,
-      remedy: 'start the broker, or check that the broker can connect to the voters',
+      remedy: `start the broker if it has stopped, or check that the broker can connect to the voters${ifRemoved}`,
       ...about(lost.map(({ brokerId }) => `broker ${brokerId}`)),
     },
   ];

@@ -82,8 +82,10 @@ export async function fetchSilentNodes({ cluster }: Admin): Promise<ReadonlySet<
 export function silentNodesText(silentNodes: ReadonlySet<number>, options: CommonOptions): string {
   if (silentNodes.size === 0) return '';
   const nodes = [...silentNodes].toSorted((one, other) => one - other).map((id) => `node ${id}`);
-  const command = isMakeQuorum(options) ? ': make quorum' : '; `odradek cluster health` prints more details';
-  return `no response from ${nodes.join(', ')}; start the stopped nodes${command}\n`;
+  const next = isMakeQuorum(options)
+    ? '`make quorum` starts a stopped node, or prints the commands that repair the voter'
+    : '`odradek cluster health` prints more details';
+  return `no response from ${nodes.join(', ')}; a node may have stopped, or the data folder of a voter was deleted or replaced\n  next: ${next}\n`;
 }
 
 function findingText({ severity, code, summary, remedy, subjects, subjectCount }: HealthFinding): string {

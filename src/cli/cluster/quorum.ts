@@ -2,11 +2,12 @@
  * `odradek quorum status`, `add`, `remove` and `transfer`.
  */
 import { parseDirectoryId, parseVoterId, type DirectoryId, type VoterId } from '../../base/ids.ts';
+import { OdradekError } from '../../client/errors.ts';
 import type { GetQuorumResponse, QuorumVoter } from '../../wire/api/quorum.ts';
 import { callCluster, type CommandContext } from '../cluster-client.ts';
 import { CliError, usageError } from '../errors.ts';
-import { confirmChange, readId } from '../input.ts';
-import { orDash, printDetails, repeatOutput, tableOf, type ListColumn, type WatchOptions } from '../output.ts';
+import { confirmChange, readBrokerId, readId } from '../input.ts';
+import { counted, orDash, printDetails, repeatOutput, tableOf, type ListColumn, type WatchOptions } from '../output.ts';
 import { bold } from '../terminal.ts';
 import { remindToRevoke } from './brokers.ts';
 import { fetchSilentNodes, silentNodesText } from './cluster.ts';
@@ -119,6 +120,7 @@ export async function removeVoter(context: CommandContext, id: string, options: 
   const voterId = readVoterId(id);
   const directoryId = directory === undefined ? await fetchDirectory(context, voterId) : readDirectory(directory);
   const voter = { id: voterId, directoryId };
+  await warnIfBrokerHasReplicas(context, id);
   const { index } = await confirmChange(context.terminal, {
     action: `remove voter ${voterId} from the quorum`,
     name: String(voterId),
@@ -128,6 +130,24 @@ export async function removeVoter(context: CommandContext, id: string, options: 
   const change = 'was removed from the quorum';
   await printVoterChange(context, { voterId, index, validateOnly: dryRun, change });
   if (!dryRun) remindToRevoke(context, voterId);
+}
+
+/** A removed voter no longer receives the metadata log, so the cluster fences the broker on the same node. */
+async function warnIfBrokerHasReplicas(context: CommandContext, id: string): Promise<void> {
+  const replicaCount = await callCluster(context, async ({ cluster }) => {
+    try {
+      return (await cluster.broker(readBrokerId('the voter id', id))).replicaCount;
+    } catch (error) {
+      // The removal must also work if the node is not a broker, or if the user has no permission to read brokers.
+      if (error instanceof OdradekError) return 0;
+      throw error;
+    }
+  });
+  if (replicaCount === 0) return;
+  context.terminal.err(
+    `warning: node ${id} is also a broker with ${counted(replicaCount, 'replica')}; after the removal, the broker is fenced until you add the voter again\n` +
+      `  to remove the node permanently, first run \`odradek broker drain ${id}\`, and wait until the broker has no replicas\n`,
+  );
 }
 
 interface VoterChange {

@@ -157,7 +157,7 @@ test('the status names the voters that do not respond', async () => {
   const describe = () => ok({ ...quorum, leaderId: undefined, role: 'candidate' } as const);
   const { stdout } = await run({ describe, silentNodes: [1] });
   expect(stdout).toMatch(/1 {2}no-response .*\n.*2 {2}candidate/);
-  expect(stdout).toContain('no response from node 1; start the stopped nodes; `odradek cluster health`');
+  expect(stdout).toMatch(/no response from node 1; .* stopped, .* deleted or replaced\n.*`odradek cluster health`/);
 });
 
 test('a voter that waits for other voters reports it', async () => {
