@@ -86,12 +86,12 @@ test('a consumer reads all records without an error if only the leader has damag
   expect(reached(log, repairedLogLine)).toBeGreaterThan(0);
 });
 
-test('a Kafka consumer gets OFFSET_NOT_AVAILABLE for damaged records if another replica can lead', async () => {
+test('the Kafka error for damaged records is NOT_LEADER_OR_FOLLOWER if another replica can lead', async () => {
   const log = await written(39, [4, 5, 6]);
   flip(log, 4, /partitions\/.*\.log$/);
   const problem = await firstFetchError(log);
   expect(problem?.message).toContain('are damaged on this replica');
-  expect(fetchErrorCode(kafkaErrorCode(problem?.error ?? 'internal'))).toBe(78);
+  expect(fetchErrorCode(kafkaErrorCode(problem?.error ?? 'internal'))).toBe(6);
 });
 
 test('a consumer gets records-damaged if the partition has only one replica', async () => {
@@ -100,9 +100,9 @@ test('a consumer gets records-damaged if the partition has only one replica', as
   const { texts, error } = await consume();
   expect(error).toMatchObject({ code: 'records-damaged', retriable: false });
   expect(texts).toEqual(sent.slice(0, texts.length));
-  // The message must not tell the user to skip an intact record.
+  // The message must not name an intact record as damaged.
   const damaged = texts.length;
-  expect(String(error)).toMatch(new RegExp(`offsets ${damaged} to ${damaged} are .* at offset ${damaged + 1}$`));
+  expect(String(error)).toContain(`offsets ${damaged} to ${damaged} are damaged`);
 });
 
 test('a fetch gets records-damaged if the other replica is stopped', async () => {

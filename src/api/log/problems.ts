@@ -187,11 +187,12 @@ export function outcomeProblem(
 
 function damageProblem({ from, to, canRetry }: Extract<FetchOutcome, { type: 'damaged' }>): PartitionError {
   const damage = `the offsets ${from} to ${to - 1} are damaged on this replica`;
+  // Every Kafka client retries after `not-leader` without passing the error to the application.
   if (canRetry)
-    return { error: 'offset-not-here', message: `${damage}; refresh the metadata, and read from the leader` };
+    return { error: 'not-leader', message: `${damage}; refresh the metadata, and read from the new leader` };
   return {
     error: 'records-damaged',
-    message: `${damage}, and no other replica can lead; if the partition has other replicas, start their brokers and wait for the repair; otherwise, continue at offset ${to}`,
+    message: `${damage}, and no other replica can lead; see "Repair damaged records" in cluster/README.md`,
   };
 }
 
