@@ -156,7 +156,10 @@ export async function callGroup<Type extends GroupAnswer['type']>(
   const access = { operation: operations[command.type], resource: 'group', name: id.value } as const;
   const allowed = checkAccess(call.context, broker.value.image, access);
   if (!allowed.ok) return refused({ code: kafkaErrorCode(allowed.problem.error), refusal: undefined });
-  const request = () => requestGroup(broker.value, id.value, command, call.context.cancelled);
+  // A request to describe or delete groups can name many groups, and each command would add a listener to the signal.
+  // These commands do not wait for other members, so they need no cancellation.
+  const cancelled = access.operation === 'read' ? call.context.cancelled : undefined;
+  const request = () => requestGroup(broker.value, id.value, command, cancelled);
   let outcome = await request();
   for (let waitMs = loadingWaitMsMax; outcome.type === 'loading' && waitMs > 0; waitMs -= loadingPollMs) {
     await delay(call.clock, loadingPollMs);

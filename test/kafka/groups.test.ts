@@ -1,7 +1,7 @@
 /**
  * Consumer groups of Kafka clients, request by request, and the same groups through the API of this project.
  */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { groupEpoch, groupId, memberId as toMemberId, topicId } from '../../src/base/ids.ts';
 import { offset } from '../../src/base/positions.ts';
 import { partitionsOfAssignment } from '../../src/group/consumer-protocol.ts';
@@ -363,6 +363,17 @@ test('a member with the consumer protocol reads offsets only with its current ep
   expect(await read({ memberId: 'reader-1', memberEpoch: memberEpoch + 1 })).toMatchObject({ errorCode: 113 });
   expect(await read({ memberId: 'reader-2', memberEpoch })).toMatchObject({ errorCode: 25 });
   expect(await read({}), 'an administrator').toMatchObject({ errorCode: 0 });
+});
+
+test('a request for many groups causes no warning of Node.js about too many listeners', async () => {
+  const client = await connect();
+  await client.call(groups.offsetCommitApi, 8, commitRequest('many-0', simpleConsumer, 1));
+  const names = Array.from({ length: 30 }, (_, at) => `many-${at}`);
+  const emitWarning = vi.spyOn(process, 'emitWarning');
+  onTestFinished(() => emitWarning.mockRestore());
+  await client.call(groups.describeGroupsApi, 5, { groups: names, includeAuthorizedOperations: false });
+  await client.call(groups.deleteGroupsApi, 2, { groupsNames: names });
+  expect(emitWarning).not.toHaveBeenCalled();
 });
 
 test('a request that repeats a group gets its description and its offsets once', async () => {

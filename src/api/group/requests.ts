@@ -217,7 +217,7 @@ export function requestGroup(
   { groups, transactions }: Pick<LocalBroker, 'groups' | 'transactions'>,
   groupId: GroupId,
   command: GroupCommand,
-  cancelled: AbortSignal,
+  cancelled?: AbortSignal,
 ): Promise<GroupOutcome> {
   return command.type === 'commit-in-transaction'
     ? transactions.commitOffsets(command, cancelled)

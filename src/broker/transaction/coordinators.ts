@@ -84,7 +84,7 @@ export interface TransactionCoordinators {
   /**
    * Adds offsets of a group to the open transaction of a producer. This broker must be the coordinator of the group.
    */
-  commitOffsets(command: CommitInTransaction, cancelled: AbortSignal): Promise<GroupOutcome>;
+  commitOffsets(command: CommitInTransaction, cancelled?: AbortSignal): Promise<GroupOutcome>;
   /**
    * Resolves when all partitions and groups of the producer's last transaction have received its outcome. After that,
    * consumers can read the records of a committed transaction. The method waits for at most one second.
@@ -212,7 +212,7 @@ export class TransactionCoordinatorService implements TransactionCoordinators {
    * T5: the group accepts the first offsets of a transaction only after the transaction coordinator has confirmed that
    * the transaction is open.
    */
-  async commitOffsets(command: CommitInTransaction, cancelled: AbortSignal): Promise<GroupOutcome> {
+  async commitOffsets(command: CommitInTransaction, cancelled?: AbortSignal): Promise<GroupOutcome> {
     const { groupId, producerId, producerEpoch, transactionalId, addsGroup: addsParticipant = false } = command;
     let { verified } = command;
     const isOwnerUnverified =
