@@ -621,8 +621,10 @@ export const securityMutants: readonly Mutant[] = [
     id: 'SEC84',
     bug: 'ResetOffsets copies the offsets of topics that the client cannot describe',
     file: 'src/api/group/service.ts',
-    find: 'fetchOffsets(options, context, { group, topics: [] })',
-    replace: 'callCoordinator(options, context, fetchOffsetsMethod, { group, topics: [] })',
+    // Both the filter of the offsets and the filtered image hide these topics, so the bug removes both.
+    find: 'fetchOffsets(options, context, { group, topics: [] }),',
+    replace:
+      'callCoordinator(options, context, fetchOffsetsMethod, { group, topics: [] }), image: options.metadata.find().value.image,',
     tests: ['test/kafka/access.test.ts'],
     breaks: /ResetOffsets copies only the offsets of visible topics/,
   },
