@@ -285,7 +285,7 @@ function addRecordCommands(root: Command, terminal: Terminal): void {
     .description('Print the records of a topic')
     .option(
       '--from <position>',
-      'First record: start, end, an offset such as 700, -10 (the last ten), @2026-01-31T12:00 or @-1h (one hour ago); FROM:UNTIL prints a range; with --group, only start or end is allowed, and applies to partitions without a committed offset (default: start)',
+      'First record: start, end, an offset such as 700, -10 (the last ten offsets; transaction markers and compaction leave gaps), @2026-01-31T12:00 or @-1h (one hour ago); FROM:UNTIL prints a range; with --group, only start or end is allowed, and applies to partitions without a committed offset (default: start)',
     )
     .option('-n, --limit <count>', 'Stop after this number of records')
     .option('-p, --partition <number>', 'Read this partition only')
@@ -332,7 +332,7 @@ function addGroupCommands(root: Command, terminal: Terminal): void {
     .description("Set a consumer group's committed offsets")
     .option(
       '--to <position>',
-      'New position: start, end, an offset such as 700, -10 (before the last ten records), @2026-01-31T12:00 or @-1h (one hour ago)',
+      'New position: start, end, an offset such as 700, -10 (ten offsets before the end), @2026-01-31T12:00 or @-1h (one hour ago)',
     )
     .option('--shift <records>', 'Add a number to the committed offsets, such as 100 or -100')
     .option('--like <group>', 'Copy the committed offsets of another group')

@@ -1,7 +1,7 @@
 /**
  * Positions and ranges in a partition, as users type them:
  *
- *   start  end  700  -10 (the last ten records)  @2026-01-31T12:00  @1767225600000  @-1h (one hour ago)  FROM:UNTIL
+ *   start  end  700  -10 (the last ten offsets)  @2026-01-31T12:00  @1767225600000  @-1h (one hour ago)  FROM:UNTIL
  *
  * The names `earliest` and `latest` also work, because users of Kafka know them.
  */
