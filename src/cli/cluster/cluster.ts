@@ -44,6 +44,9 @@ export function plainCluster({ revision, ...cluster }: GetClusterResponse): obje
   return { ...cluster, metadataRevision: revision };
 }
 
+const stoppedHint =
+  'read the log of the node: a new cluster waits for all its voters, and the log lists the missing voters, such as missing=[3]';
+
 /**
  * Prints the problems of the cluster. If one of these problems is critical, the command fails, so that a script can
  * test the exit code.
@@ -51,7 +54,7 @@ export function plainCluster({ revision, ...cluster }: GetClusterResponse): obje
 export async function clusterHealth(context: CommandContext, options?: WatchOptions): Promise<void> {
   let criticalCount = 0;
   await repeatOutput(context, options, async () => {
-    const { findings, revision } = await callCluster(context, ({ cluster }) => cluster.healthReport());
+    const { findings, revision } = await callCluster(context, ({ cluster }) => cluster.healthReport(), { stoppedHint });
     const severity = findings[0]?.severity;
     criticalCount = findings.filter((finding) => finding.severity === 'critical').length;
     return {
