@@ -141,7 +141,7 @@ test('a data folder belongs to one node', async () => {
 
 const freePorts = ['--set', 'api.listen=127.0.0.1:0', '--set', 'peer.listen=127.0.0.1:0'];
 
-test.each(['api.listen', 'peer.listen'])(
+test.each(['api.listen', 'peer.listen', 'kafka.listen', 'http.listen'])(
   'a port in use at %s is reported by name, with what to do',
   async (setting) => {
     const otherServer = createServer().listen(0, '127.0.0.1');
@@ -159,7 +159,7 @@ test.each(['api.listen', 'peer.listen'])(
     otherServer.close();
     expect(exitCode).toBe(4);
     expect(stderr).toContain(`odradek: another process uses ${taken}`);
-    expect(stderr).toContain('--set api.listen=');
+    expect(stderr).toContain(`--set ${setting}=`);
   },
 );
 

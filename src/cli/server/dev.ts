@@ -136,7 +136,7 @@ export async function runDev(options: DevOptions, terminal: Terminal): Promise<v
   } catch (fault) {
     if (!(fault instanceof FaultError)) throw fault;
     throw new CliError(
-      explainFault(fault, { dataPath, endpoints, command: 'odradek dev', otherPorts: otherPort(options.port) }),
+      explainFault(fault, { dataPath, endpoints, command: 'odradek dev', otherPorts: () => otherPort(options.port) }),
       fault,
     );
   }

@@ -13,7 +13,8 @@ interface FaultContext {
   readonly endpoints: readonly string[];
   /** The command that the user ran, such as `odradek server`. A hint can recommend other options for this command. */
   readonly command: string;
-  readonly otherPorts: string;
+  /** Returns the options that replace `endpoint`, at which the node cannot listen. */
+  readonly otherPorts: (endpoint: string | undefined) => string;
 }
 
 export function explainFault(
@@ -27,11 +28,11 @@ export function explainFault(
     return {
       exit: 'conflict',
       message: `another process uses ${endpoint ?? endpoints.join(' or ')}`,
-      hint: `to see whether the other process is an Odradek node, run: odradek quorum status\nto use other ports: ${command} ${otherPorts}`,
+      hint: `to see whether the other process is an Odradek node, run: odradek quorum status\nto use other ports: ${command} ${otherPorts(endpoint)}`,
     };
   const listenProblem = endpoint === undefined ? undefined : explainListenProblem(endpoint, codes);
   if (listenProblem !== undefined)
-    return { exit: 'failed', message: listenProblem, hint: `use another address: ${command} ${otherPorts}` };
+    return { exit: 'failed', message: listenProblem, hint: `use another address: ${command} ${otherPorts(endpoint)}` };
   const directoryProblem = causes.map(findDirectoryProblem).find((problem) => problem !== undefined);
   if (directoryProblem !== undefined)
     return { exit: 'conflict', message: describeDirectoryProblem(join(dataPath, voterFolder), directoryProblem) };

@@ -14,7 +14,11 @@ import { commandFor } from './local-cluster.ts';
 import { openRealNode } from './run-node.ts';
 import { nodeConfigOf, printSettings, resolveServerSettings, type ServerOptions } from './settings.ts';
 
-const otherPorts = '--set api.listen=127.0.0.1:8081 --set peer.listen=127.0.0.1:8181';
+function otherPortsFor({ kafkaListen, httpListen }: NodeConfig, endpoint: string | undefined): string {
+  if (endpoint !== undefined && endpoint === kafkaListen) return '--set kafka.listen=127.0.0.1:19092';
+  if (endpoint !== undefined && endpoint === httpListen) return '--set http.listen=127.0.0.1:8281';
+  return '--set api.listen=127.0.0.1:8081 --set peer.listen=127.0.0.1:8181';
+}
 
 export async function runServer(options: ServerOptions, terminal: Terminal): Promise<void> {
   const { values, settings } = await resolveServerSettings(options);
@@ -54,6 +58,7 @@ export async function runServer(options: ServerOptions, terminal: Terminal): Pro
   } catch (fault) {
     if (!(fault instanceof FaultError)) throw fault;
     const endpoints = [config.apiListen, config.peerListen];
+    const otherPorts = (endpoint: string | undefined): string => otherPortsFor(config, endpoint);
     throw new CliError(explainFault(fault, { dataPath, endpoints, command: 'odradek server', otherPorts }), fault);
   }
 }

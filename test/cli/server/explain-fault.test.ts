@@ -10,7 +10,7 @@ const scene = {
   dataPath: './data',
   endpoints: ['127.0.0.1:7081', '127.0.0.1:7181'],
   command: 'odradek dev',
-  otherPorts: '--port 8091',
+  otherPorts: () => '--port 8091',
 };
 
 function systemError(code: string): Error {
