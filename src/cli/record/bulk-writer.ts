@@ -66,10 +66,6 @@ export class BulkWriter {
     this.#progress = recordProgress(context.terminal, context.clock, 'written');
   }
 
-  get sent(): number {
-    return this.#sent;
-  }
-
   /**
    * Passes the records to the producer. The promise resolves when the producer has accepted all of them. The promise
    * rejects if a record has failed.

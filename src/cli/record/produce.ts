@@ -7,7 +7,7 @@ import type { RecordToSend } from '../../client/topic.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { codecNames, type CodecName } from '../../record/compression/codecs.ts';
 import { outageLog, withClient, type CommandContext } from '../cluster-client.ts';
-import { CliError, usageError } from '../errors.ts';
+import { CliError, renderFailure, usageError } from '../errors.ts';
 import { readNameAndValue, readOptionalNumber } from '../input.ts';
 import { readChoice } from '../options.ts';
 import { counted } from '../output.ts';
@@ -128,6 +128,7 @@ export async function produceRecords(context: CommandContext, topic: string, opt
         isTyped: terminal.canAsk,
       });
       const input = new InterruptibleInput(context, writer);
+      let lineCount = 0;
       if (tombstone) await writer.write([recordOf('', 0)]);
       else
         for (
@@ -135,8 +136,9 @@ export async function produceRecords(context: CommandContext, topic: string, opt
           lines !== undefined;
           lines = await input.next('> ')
         ) {
-          const before = writer.sent;
-          await writer.write(lazyMap(lines, (line, at) => recordOf(line, before + at + 1)));
+          const before = lineCount;
+          lineCount += lines.length;
+          await writer.write(recordsOf(lines, (line, at) => recordOf(line, before + at + 1), terminal));
         }
       const count = await writer.end();
       input.close();
@@ -179,9 +181,22 @@ async function findOrCreateTopic(context: CommandContext, topic: string, hasReco
 /**
  * Converts each line only when the producer asks for the next record. If a line is invalid, the producer has already
  * accepted the earlier records, and still writes them.
+ *
+ * If the user types the lines, an invalid line does not end the command. Otherwise, the shell would run the next line.
  */
-function* lazyMap<From, To>(items: readonly From[], convert: (item: From, at: number) => To): Generator<To, void> {
-  for (const [at, item] of items.entries()) yield convert(item, at);
+function* recordsOf(
+  lines: readonly (string | Buffer)[],
+  convert: (line: string | Buffer, at: number) => RecordToSend,
+  terminal: Terminal,
+): Generator<RecordToSend, void> {
+  for (const [at, line] of lines.entries())
+    try {
+      yield convert(line, at);
+    } catch (error) {
+      if (!(error instanceof CliError) || !terminal.canAsk) throw error;
+      const hint = 'this line was not written; type it again, or end the input with ctrl-D';
+      terminal.err(renderFailure({ ...error.failure, hint }, false));
+    }
 }
 
 /** Time from the first ctrl-C until the command reports that it is still waiting for acknowledgements. */

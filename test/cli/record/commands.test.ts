@@ -52,7 +52,10 @@ test('consume reads from the log at the speed of its output, so that the log nee
 test('records with keys stay in one partition, and every format shows their position', async () => {
   const odradek = await startRecordCommands(2, '4');
   const withKeys = (context: CommandContext) => produceRecords(context, 'orders', { ...toWrite, keySeparator: ':' });
-  const ran = await odradek.run(withKeys, { lines: ['a:1', 'b:1', 'a:2', 'c:1', 'a:3', 'no key', 'late:1'] });
+  const ran = await odradek.run(withKeys, {
+    lines: ['a:1', 'b:1', 'a:2', 'c:1', 'a:3', 'no key', 'late:1'],
+    showsProgress: true,
+  });
   expect(ran.failure).toMatchObject({ message: 'line 6 does not contain the key separator ":"' });
   const { out } = await odradek.run(read, { output: 'ndjson' });
   const records = out.map((line) => JSON.parse(line) as Record<string, unknown>);
@@ -62,6 +65,15 @@ test('records with keys stay in one partition, and every format shows their posi
   expect(records).toHaveLength(5);
   const wide = await odradek.run(read, { output: 'wide' });
   expect(wide.out).toContainEqual(expect.stringMatching(/^\d:\d\t\d{4}-.*Z\tb\t1$/));
+});
+
+test('produce reports a typed line without the key separator, and continues with the next line', async () => {
+  const odradek = await startRecordCommands(2, '1');
+  const withKeys = (context: CommandContext) => produceRecords(context, 'orders', { ...toWrite, keySeparator: ':' });
+  const { err, failure } = await odradek.run(withKeys, { lines: ['a:1', 'no key', 'b:2'] });
+  expect(failure).toBe(undefined);
+  expect(err).toContain('line 2 does not contain the key separator ":"');
+  expect(err).toContain('2 records written to orders');
 });
 
 test('consume with follow prints new records, and stops at its limit', async () => {
@@ -168,7 +180,9 @@ test('a line that is not valid text is written and read unchanged, also with a k
     { key: { base64: '/w==' }, value: { base64: 'AP4=' } },
   ]);
   const asJson = (context: CommandContext) => produceRecords(context, 'orders', { ...toWrite, format: 'ndjson' });
-  expect(await odradek.run(asJson, { lines })).toMatchObject({ failure: { message: 'line 1 is not valid UTF-8' } });
+  expect(await odradek.run(asJson, { lines, showsProgress: true })).toMatchObject({
+    failure: { message: 'line 1 is not valid UTF-8' },
+  });
 });
 
 test('an invalid record line ends the command with its line number, and earlier lines are written', async () => {
@@ -176,6 +190,7 @@ test('an invalid record line ends the command with its line number, and earlier 
   const lines = ['{"value":"good"}', '{"valu":"bad"}', '{"value":"late"}'];
   const ran = await odradek.run((context) => produceRecords(context, 'orders', { ...toWrite, format: 'ndjson' }), {
     lines,
+    showsProgress: true,
   });
   expect(ran.failure).toMatchObject({
     message: 'line 2 has the unknown field valu; did you mean value?',
