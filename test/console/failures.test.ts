@@ -55,7 +55,7 @@ test.skipIf(executable === undefined)(
   },
 );
 
-test.skipIf(executable === undefined)('the overview shows a lost quorum within seconds', async () => {
+test.skipIf(executable === undefined)('the overview and the topics show a lost quorum within seconds', async () => {
   const fixture = new ProcessFixture();
   onTestFinished(() => fixture.stopAll());
   const browser = await startBrowser(executable ?? '');
@@ -70,4 +70,7 @@ test.skipIf(executable === undefined)('the overview shows a lost quorum within s
   await Promise.all(cluster.nodes.slice(1).map((node) => node.end('SIGKILL')));
   await tab.page.getByText(/cannot be written or read, because .* not respond/).waitFor({ timeout: 8_000 });
   await tab.see('0 (can be outdated)');
+  await tab.goTo('topics');
+  await tab.see('the state of the topics can be outdated');
+  await tab.rowsOf('Topics').getByText('-', { exact: true }).first().waitFor();
 });

@@ -16,7 +16,15 @@ import {
 } from '../components.tsx';
 import { int } from '../connect.ts';
 import { countOf, formatBytes, formatCount } from '../format.ts';
-import { setQuery, useAddress, useLoaded, useMetadataRevision, withoutRevisionMs } from '../hooks.ts';
+import {
+  setQuery,
+  useAddress,
+  useConsole,
+  useLoaded,
+  useMetadataRevision,
+  useSilentNodes,
+  withoutRevisionMs,
+} from '../hooks.ts';
 import { addressOf } from '../location.ts';
 import { Table, type Column } from '../table.tsx';
 
@@ -38,22 +46,35 @@ const sizesMsMin = 60_000;
  */
 const sizesMsPerPartition = 300;
 
-type TopicSizes = ReadonlyMap<string, number>;
+interface TopicSizes {
+  /** For each topic, the total size and the number of the partitions whose leaders have answered. */
+  readonly totals: ReadonlyMap<string, { readonly bytes: number; readonly partitionCount: number }>;
+  readonly haveAllAnswered: boolean;
+}
 
 async function loadSizes(signal: AbortSignal): Promise<TopicSizes> {
   const { brokers = [] } = await call<LogDirs>('ClusterService/DescribeLogDirs', {}, signal);
-  const sizes = new Map<string, number>();
+  const totals = new Map<string, { bytes: number; partitionCount: number }>();
   for (const { topic = '', isLeader, sizeBytes } of brokers.flatMap(({ logDirs = [] }) =>
     logDirs.flatMap(({ logs = [] }) => logs),
   ))
-    if (isLeader === true) sizes.set(topic, (sizes.get(topic) ?? 0) + int(sizeBytes));
-  return sizes;
+    if (isLeader === true) {
+      const { bytes = 0, partitionCount = 0 } = totals.get(topic) ?? {};
+      totals.set(topic, { bytes: bytes + int(sizeBytes), partitionCount: partitionCount + 1 });
+    }
+  return { totals, haveAllAnswered: brokers.every(({ traffic }) => traffic !== undefined) };
 }
 
-function sizeColumn(sizes: TopicSizes): Column<TopicSummary> {
-  const sizeOf = ({ name }: TopicSummary): number => sizes.get(name) ?? 0;
-  const cell = (topic: TopicSummary): string => formatBytes(sizeOf(topic));
-  return { title: 'Size', width: 7, isNumber: true, isOptional: true, cell, sortBy: sizeOf };
+function sizeColumn({ totals, haveAllAnswered }: TopicSizes): Column<TopicSummary> {
+  const sizeOf = (topic: TopicSummary): number | undefined => {
+    const { bytes = 0, partitionCount = 0 } = totals.get(topic.name) ?? {};
+    return haveAllAnswered || partitionCount >= int(topic.partitionCount) ? bytes : undefined;
+  };
+  const cell = (topic: TopicSummary): string => {
+    const bytes = sizeOf(topic);
+    return bytes === undefined ? '-' : formatBytes(bytes);
+  };
+  return { title: 'Size', width: 7, isNumber: true, isOptional: true, cell, sortBy: (topic) => sizeOf(topic) ?? -1 };
 }
 
 const columns: readonly Column<TopicSummary>[] = [
@@ -99,6 +120,7 @@ export function TopicsPage(): JSX.Element {
   const revision = useMetadataRevision();
   const everyMs = revision === undefined ? withoutRevisionMs : 600_000;
   const topics = useLoaded(loadTopics, { key: 'topics', reloadOn: revision ?? '', everyMs });
+  const hasNoLeader = useConsole().health.value?.findings?.some(({ code }) => code === 'NO_LEADER') ?? false;
   return (
     <>
       <PageTitle title="Topics" about="Topics store the records. Open a topic to read its records.">
@@ -106,6 +128,9 @@ export function TopicsPage(): JSX.Element {
           {(close) => <CreateTopicDialog onClose={close} reload={topics.reload} />}
         </DialogButton>
       </PageTitle>
+      {hasNoLeader && (
+        <p class="message warning">The quorum has no leader, so the state of the topics can be outdated.</p>
+      )}
       <LoadedPart of={topics}>
         {(all) => {
           const shown = all.filter(({ name }) => name.toLowerCase().includes(q.toLowerCase()));
@@ -140,7 +165,8 @@ function TopicTable({ partitionCount, topics, whenEmpty }: TopicTableProps): JSX
   const hasSizes = partitionCount <= partitionsWithSizeMax;
   const load = hasSizes ? loadSizes : () => Promise.resolve(undefined);
   const everyMs = Math.max(sizesMsMin, sizesMsPerPartition * partitionCount);
-  const { value: sizes } = useLoaded(load, { key: `${hasSizes}`, reloadOn: `${partitionCount}`, everyMs });
+  const reloadOn = `${partitionCount} ${useSilentNodes().join()}`;
+  const { value: sizes } = useLoaded(load, { key: `${hasSizes}`, reloadOn, everyMs });
   return (
     <Table
       label="Topics"
