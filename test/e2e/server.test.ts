@@ -193,6 +193,15 @@ test.each([
   expect(stdout).toBe('');
 });
 
+test('cluster health points to the log of the node while a new cluster waits for its voters', async () => {
+  const [peer, absent] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
+  const node = await bench.serve(bench.folder(), [`quorum.voters=1@${peer},2@${absent}`, `peer.listen=${peer}`]);
+  const { stderr } = await bench.run(['-b', node.api, '--timeout', '1s', 'cluster', 'health']);
+  expect(stderr).toContain('read the log of the node');
+  expect(stderr).not.toContain('cluster health');
+  await node.end('SIGKILL');
+});
+
 test('a removed broker stops with exit code 0, and the broker of a voter cannot be removed', async () => {
   const peer = `127.0.0.1:${await freePort()}`;
   const voters = `quorum.voters=1@${peer}`;
