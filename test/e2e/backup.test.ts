@@ -1,11 +1,13 @@
 /**
  * Backs up a cluster while clients write and read, restores the backup into another cluster, and continues there.
  */
-import { readFileSync, statSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { Kafka, logLevel } from 'kafkajs';
-import { afterAll, expect, test } from 'vitest';
+import { gzipSync } from 'node:zlib';
+import { CompressionTypes, Kafka, logLevel } from 'kafkajs';
+import { afterAll, expect, test, vi } from 'vitest';
 import { connect, type OdradekClient } from '../../src/index.ts';
 import { ProcessFixture } from './node-process.ts';
 
@@ -170,4 +172,103 @@ test(
     }
     await Promise.all([from.close(), to.close()]);
   },
+);
+
+async function withTwoClusters(
+  work: (source: Cluster, target: Cluster, folder: string) => Promise<void>,
+): Promise<void> {
+  const start = async (): Promise<Cluster> => {
+    const { api } = await bench.serve(bench.folder());
+    const client = await connect({ brokers: [api] });
+    // A topic can be created only after the broker has become active.
+    await vi.waitFor(() => client.admin().topics.create(topic, { validateOnly: true }), { timeout: 30_000 });
+    return { api, client };
+  };
+  const [source, target] = await Promise.all([start(), start()]);
+  try {
+    await work(source, target, join(bench.folder(), 'backup'));
+  } finally {
+    await Promise.all([source.client.close(), target.client.close()]);
+  }
+}
+
+interface Cluster {
+  readonly api: string;
+  readonly client: OdradekClient;
+}
+
+async function contentOf({ client }: Cluster, name: string) {
+  const records = [];
+  for await (const { timestampMs, key, valueBytes } of client.consumer({ topics: [name], until: 'end' }))
+    records.push({ timestampMs, key, bytes: valueBytes?.length });
+  return { records, configs: Object.fromEntries((await client.admin().topics.get(name)).configs) };
+}
+
+test(
+  'a restore keeps the records, timestamps and configs if the configs reject old records',
+  { timeout: 120_000 },
+  () =>
+    withTwoClusters(async (source, target, folder) => {
+      const laterConfigs = {
+        compacted: { 'cleanup.policy': 'compact' },
+        recent: { 'message.timestamp.before.max.ms': '5000' },
+        small: { 'max.message.bytes': '1024' },
+        stamped: { 'message.timestamp.type': 'log-append-time' },
+        replicated: { 'min.insync.replicas': '3' },
+        inheriting: {},
+      };
+      const admin = source.client.admin();
+      const producer = source.client.producer({ compression: 'none' });
+      for (const [name, configs] of Object.entries(laterConfigs)) {
+        await admin.topics.create(name);
+        for (const aheadMs of [-600_000, 600_000])
+          await producer.send(name, { value: randomBytes(4096), timestampMs: Date.now() + aheadMs });
+        await admin.topics.update(name, { configs: { 'segment.ms': '86400000', ...configs } });
+      }
+      await admin.cluster.setConfigs('cluster', { 'message.timestamp.after.max.ms': '0' });
+      await run('-b', source.api, 'backup', 'create', folder);
+      await run('-b', target.api, 'backup', 'restore', folder);
+      for (const name of Object.keys(laterConfigs))
+        expect(await contentOf(target, name), name).toEqual(await contentOf(source, name));
+    }),
+);
+
+test('a backup fails if a compressed record is too large for a restore', { timeout: 120_000 }, async () => {
+  const { api, kafka } = await bench.serve(bench.folder(), ['kafka.listen=127.0.0.1:0']);
+  await run('-b', api, 'topic', 'create', topic);
+  const producer = new Kafka({ brokers: [kafka], logLevel: logLevel.NOTHING }).producer();
+  await producer.connect();
+  await producer.send({ topic, compression: CompressionTypes.GZIP, messages: [{ value: Buffer.alloc(8.5e6, 'x') }] });
+  await producer.disconnect();
+  const { exitCode, stderr } = await bench.run(['-b', api, 'backup', 'create', join(bench.folder(), 'backup')]);
+  expect(exitCode).toBe(1);
+  expect(stderr).toContain('offset 0 of partition 0 of orders has 8500000 bytes');
+});
+
+test(
+  'a failed restore reports that it is incomplete, and works after the topics are deleted',
+  { timeout: 120_000 },
+  () =>
+    withTwoClusters(async (source, target, folder) => {
+      const names = ['first', 'second'];
+      for (const name of names) await source.client.producer().send(name, { value: name });
+      await run('-b', source.api, 'backup', 'create', folder);
+      const path = join(folder, 'topics', 'second.ndjson.gz');
+      const intact = readFileSync(path);
+      const failures = [
+        [gzipSync('{"partition":7,"value":"x"}\n'), 'cannot write to topic second'],
+        [intact.subarray(0, 20), 'unexpected end of file'],
+      ] as const;
+      for (const [damaged, cause] of failures) {
+        writeFileSync(path, damaged);
+        const { exitCode, stderr } = await bench.run(['-b', target.api, 'backup', 'restore', folder]);
+        expect(exitCode).not.toBe(0);
+        expect(stderr).toContain(cause);
+        expect(stderr).toMatch(/the restore is incomplete: .*temporary configs.*topic delete NAME/s);
+        expect(stderr).not.toContain('no record was written');
+        for (const name of names) await target.client.admin().topics.delete(name);
+      }
+      writeFileSync(path, intact);
+      expect(await run('-b', target.api, 'backup', 'restore', folder)).toContain('copied 2 topics, 2 records');
+    }),
 );

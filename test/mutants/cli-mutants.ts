@@ -86,6 +86,15 @@ export const cliMutants: readonly Mutant[] = [
     breaks: /a backup under load restores all records/,
   },
   {
+    id: 'CO50',
+    bug: 'a restored topic keeps its temporary configs',
+    file: 'src/cli/cluster/backup.ts',
+    find: 'for (const topic of backup.topics) await restoreTopicConfigs(admin, topic);',
+    replace: '',
+    tests: ['test/e2e/backup.test.ts'],
+    breaks: /a restore keeps the records, timestamps and configs/,
+  },
+  {
     id: 'CO11',
     bug: 'a guided upgrade replaces the next node while replicas are out of sync',
     file: 'src/cli/cluster/upgrade.ts',

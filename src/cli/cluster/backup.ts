@@ -15,6 +15,7 @@ import { createReadStream, createWriteStream, existsSync, mkdirSync, readFileSyn
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
+import { sumOf } from '../../base/sum-of.ts';
 import type { Admin } from '../../client/admin/admin.ts';
 import type { PartitionOffsets } from '../../client/admin/offsets.ts';
 import type { OdradekClient } from '../../client/client.ts';
@@ -39,6 +40,8 @@ import { pipedLines } from '../terminal.ts';
 
 const formatVersion = 1;
 const backupFile = 'backup.json';
+/** The highest value of `max.message.bytes`. */
+const batchBytesMax = 8128 * 1024;
 
 interface GroupPosition {
   readonly group: string;
@@ -255,10 +258,23 @@ class TopicReader {
     const { partition, offset: at } = record;
     // The backup ends at the end offset that the command read earlier, and omits newer records.
     if (at >= (this.#source.partitions[partition]?.end ?? 0)) return '';
+    checkRestorable(record);
     this.records[partition] = (this.records[partition] ?? 0) + 1;
     for (const position of this.#positions[partition] ?? []) if (at < position.offset) position.copiedBefore += 1;
     return `${JSON.stringify(plainRecord(record))}\n`;
   }
+}
+
+/** Throws an error if the record is too large for a restore. Such a record can exist only in a compressed batch. */
+function checkRestorable({ topic, partition, offset, keyBytes, valueBytes, headers }: ConsumedRecord): void {
+  const headerBytes = sumOf(headers, ({ name, value }) => Buffer.byteLength(name) + (value?.length ?? 0));
+  const bytes = (keyBytes?.length ?? 0) + (valueBytes?.length ?? 0) + headerBytes;
+  if (bytes <= batchBytesMax) return;
+  throw new CliError({
+    exit: 'failed',
+    message: `the record at offset ${offset} of partition ${partition} of ${topic} has ${bytes} bytes, but a restore can write at most ${batchBytesMax} bytes`,
+    hint: 'the backup is incomplete; create a new backup after this record is deleted',
+  });
 }
 
 interface RestoreOptions {
@@ -268,17 +284,35 @@ interface RestoreOptions {
   readonly compression: string;
 }
 
+/**
+ * Configs of a topic while the command writes its records. The original configs, which may be inherited from the
+ * cluster, could reject old records, replace their timestamps, or delete records before the groups are restored.
+ */
+const temporaryConfigs = {
+  'cleanup.policy': 'none',
+  'max.message.bytes': batchBytesMax,
+  'message.timestamp.after.max.ms': Number.MAX_SAFE_INTEGER,
+  'message.timestamp.before.max.ms': Number.MAX_SAFE_INTEGER,
+  'message.timestamp.type': 'create-time',
+};
+
 export async function restoreBackup(context: CommandContext, folder: string, options: RestoreOptions): Promise<void> {
   const compression = readCodec(options.compression);
   const replicas = readOptionalNumber('--replicas', options.replicas ?? options.replicationFactor);
+  let isIncomplete = false;
   await withBackup(context, folder, async (client) => {
     const backup = readBackup(folder);
     const admin = client.admin();
     await checkEmpty(admin);
+    // A signal ends the process without an error message, so the command prints this warning in advance.
+    context.terminal.err(
+      'the topics have temporary configs until the restore is complete; if you stop the command, delete the topics and restore the backup again\n',
+    );
+    isIncomplete = true;
     if (Object.keys(backup.configs).length > 0) await admin.cluster.setConfigs('cluster', backup.configs);
     for (const { name, records, configs, replicationFactor } of backup.topics) {
       const size = { partitions: records.length, replicationFactor: replicas ?? replicationFactor };
-      await admin.topics.create(name, { ...size, configs });
+      await admin.topics.create(name, { ...size, configs: { ...configs, ...temporaryConfigs } });
       await restoreRecords({ context, client, compression }, recordsFile(folder, name), name);
       await checkEnds(admin, name, records);
     }
@@ -287,13 +321,36 @@ export async function restoreBackup(context: CommandContext, folder: string, opt
       const positions = ofGroup.map(({ copiedBefore, ...position }) => ({ ...position, offset: copiedBefore }));
       await admin.groups.resetOffsets(group, { positions });
     }
+    for (const topic of backup.topics) await restoreTopicConfigs(admin, topic);
     await restoreAccess(admin, backup);
+    isIncomplete = false;
     if ((backup.users ?? []).length > 0)
       context.terminal.err(
         'all users in the backup can log in with the passwords from the backup; if a user must no longer have access, run: odradek user delete NAME\n',
       );
     return backup;
+  }).catch((error: unknown) => {
+    throw isIncomplete && error instanceof CliError ? incompleteRestoreError(error) : error;
   });
+}
+
+/** Sets each temporary config to its original value, or removes the config if the original topic did not set it. */
+async function restoreTopicConfigs(admin: Admin, { name, configs }: TopicBackup): Promise<void> {
+  const original = Object.keys(temporaryConfigs).map((config) => [config, configs[config] ?? null] as const);
+  await admin.topics.update(name, { configs: Object.fromEntries(original) });
+}
+
+function incompleteRestoreError(error: CliError): CliError {
+  const { message, hint } = error.failure;
+  const hints = [
+    ...(hint === undefined ? [] : [hint]),
+    'do not use the restored topics: they may lack records, and may have temporary configs that disable retention and compaction',
+    'restore the backup again into a new cluster, or first delete all topics (odradek topic delete NAME), consumer groups and users',
+  ];
+  return new CliError(
+    { ...error.failure, message: `the restore is incomplete: ${message}`, hint: hints.join('\n') },
+    error,
+  );
 }
 
 /** Throws an error if the cluster has topics or users. A restore would replace the passwords of existing users. */
@@ -345,10 +402,19 @@ async function restoreRecords({ compression, ...target }: RestoreTarget, path: s
   const settings = { compression, recordBytesMax: recordBytesLimit };
   const writer = new BulkWriter({ ...target, topic, settings, inputFraction: () => undefined, isTyped: false });
   const decompress = createGunzip({ chunkSize: decompressedChunkBytes });
-  await pipeline(createReadStream(path), decompress, async (chunks: AsyncIterable<Buffer>) => {
-    for await (const lines of pipedLines(chunks)) await writer.write(lines.map((line) => recordOf(line, topic)));
-  });
-  await writer.end();
+  try {
+    await pipeline(createReadStream(path), decompress, async () => {
+      // If the loop destroyed the stream, `pipeline` would report an AbortError instead of the error of the loop.
+      const chunks: AsyncIterable<Buffer> = decompress.iterator({ destroyOnReturn: false });
+      for await (const lines of pipedLines(chunks)) await writer.write(lines.map((line) => recordOf(line, topic)));
+    });
+    await writer.end();
+  } catch (error) {
+    if (!(error instanceof CliError && error.cause instanceof OdradekError)) throw error;
+    // The hint of the writer counts only the records of this topic, so the hint is wrong for the whole restore.
+    const { hint: _hint, message, ...failure } = error.failure;
+    throw new CliError({ ...failure, message: `cannot write to topic ${topic}: ${message}` }, error);
+  }
 }
 
 function recordOf(line: string | Buffer, topic: string): RecordToSend {
@@ -367,6 +433,6 @@ async function checkEnds(admin: Admin, topic: string, records: readonly number[]
       throw new CliError({
         exit: 'failed',
         message: `partition ${partition} of ${topic} ends at offset ${end} instead of ${records[partition]}`,
-        hint: 'another program may be writing to the topic; stop that program, delete all topics, and restore the backup again',
+        hint: 'another program may be writing to the topic; stop that program',
       });
 }
