@@ -29,7 +29,7 @@ test.skipIf(executable === undefined)(
 
     await cluster.nodes[2]?.end('SIGKILL');
     await problems.getByText(/^Affected: .*broker 3/).waitFor();
-    await problems.getByText('Remedy: start the broker, or check').waitFor();
+    await problems.getByText('Remedy: start the broker if it has stopped').waitFor();
     await tab
       .rowsOf('Brokers')
       .nth(2)
