@@ -238,11 +238,11 @@ test('a backup fails if a compressed record is too large for a restore', { timeo
   await run('-b', api, 'topic', 'create', topic);
   const producer = new Kafka({ brokers: [kafka], logLevel: logLevel.NOTHING }).producer();
   await producer.connect();
-  await producer.send({ topic, compression: CompressionTypes.GZIP, messages: [{ value: Buffer.alloc(8.5e6, 'x') }] });
+  await producer.send({ topic, compression: CompressionTypes.GZIP, messages: [{ value: Buffer.alloc(8.35e6, 'x') }] });
   await producer.disconnect();
   const { exitCode, stderr } = await bench.run(['-b', api, 'backup', 'create', join(bench.folder(), 'backup')]);
   expect(exitCode).toBe(1);
-  expect(stderr).toContain('offset 0 of partition 0 of orders has 8500000 bytes');
+  expect(stderr).toContain('offset 0 of partition 0 of orders has 8350000 bytes');
 });
 
 test(
