@@ -1,5 +1,5 @@
 /**
- * Selects the partition of a key with Murmur2, as Kafka's clients do. Odradek's producers and Kafka's producers
+ * Selects the partition of a key with Murmur2, as Kafka's Java client does. Odradek's producer and the Java producer
  * therefore choose the same partition for a key.
  */
 import { assert } from '../base/assert.ts';
