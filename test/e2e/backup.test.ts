@@ -6,7 +6,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { CompressionTypes, Kafka, logLevel } from 'kafkajs';
+import { Kafka, logLevel } from 'kafkajs';
 import { afterAll, expect, test, vi } from 'vitest';
 import { connect, type OdradekClient } from '../../src/index.ts';
 import { ProcessFixture } from './node-process.ts';
@@ -232,18 +232,6 @@ test(
         expect(await contentOf(target, name), name).toEqual(await contentOf(source, name));
     }),
 );
-
-test('a backup fails if a compressed record is too large for a restore', { timeout: 120_000 }, async () => {
-  const { api, kafka } = await bench.serve(bench.folder(), ['kafka.listen=127.0.0.1:0']);
-  await run('-b', api, 'topic', 'create', topic);
-  const producer = new Kafka({ brokers: [kafka], logLevel: logLevel.NOTHING }).producer();
-  await producer.connect();
-  await producer.send({ topic, compression: CompressionTypes.GZIP, messages: [{ value: Buffer.alloc(8.35e6, 'x') }] });
-  await producer.disconnect();
-  const { exitCode, stderr } = await bench.run(['-b', api, 'backup', 'create', join(bench.folder(), 'backup')]);
-  expect(exitCode).toBe(1);
-  expect(stderr).toContain('offset 0 of partition 0 of orders has 8350000 bytes');
-});
 
 test(
   'a failed restore reports that it is incomplete, and works after the topics are deleted',

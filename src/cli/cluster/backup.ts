@@ -15,7 +15,6 @@ import { createReadStream, createWriteStream, existsSync, mkdirSync, readFileSyn
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
-import { sumOf } from '../../base/sum-of.ts';
 import type { Admin } from '../../client/admin/admin.ts';
 import type { PartitionOffsets } from '../../client/admin/offsets.ts';
 import type { OdradekClient } from '../../client/client.ts';
@@ -258,23 +257,10 @@ class TopicReader {
     const { partition, offset: at } = record;
     // The backup ends at the end offset that the command read earlier, and omits newer records.
     if (at >= (this.#source.partitions[partition]?.end ?? 0)) return '';
-    checkRestorable(record);
     this.records[partition] = (this.records[partition] ?? 0) + 1;
     for (const position of this.#positions[partition] ?? []) if (at < position.offset) position.copiedBefore += 1;
     return `${JSON.stringify(plainRecord(record))}\n`;
   }
-}
-
-/** Throws an error if the record is too large for a restore. Such a record can exist only in a compressed batch. */
-function checkRestorable({ topic, partition, offset, keyBytes, valueBytes, headers }: ConsumedRecord): void {
-  const headerBytes = sumOf(headers, ({ name, value }) => Buffer.byteLength(name) + (value?.length ?? 0));
-  const bytes = (keyBytes?.length ?? 0) + (valueBytes?.length ?? 0) + headerBytes;
-  if (bytes <= batchBytesMax) return;
-  throw new CliError({
-    exit: 'failed',
-    message: `the record at offset ${offset} of partition ${partition} of ${topic} has ${bytes} bytes, but a restore can write at most ${batchBytesMax} bytes`,
-    hint: 'the backup is incomplete; create a new backup after this record is deleted',
-  });
 }
 
 interface RestoreOptions {
@@ -304,12 +290,12 @@ export async function restoreBackup(context: CommandContext, folder: string, opt
     const backup = readBackup(folder);
     const admin = client.admin();
     await checkEmpty(admin);
+    if (Object.keys(backup.configs).length > 0) await admin.cluster.setConfigs('cluster', backup.configs);
     // A signal ends the process without an error message, so the command prints this warning in advance.
     context.terminal.err(
       'the topics have temporary configs until the restore is complete; if you stop the command, delete the topics and restore the backup again\n',
     );
     isIncomplete = true;
-    if (Object.keys(backup.configs).length > 0) await admin.cluster.setConfigs('cluster', backup.configs);
     for (const { name, records, configs, replicationFactor } of backup.topics) {
       const size = { partitions: records.length, replicationFactor: replicas ?? replicationFactor };
       await admin.topics.create(name, { ...size, configs: { ...configs, ...temporaryConfigs } });
