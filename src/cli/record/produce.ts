@@ -194,7 +194,8 @@ function* recordsOf(
       yield convert(line, at);
     } catch (error) {
       if (!(error instanceof CliError) || !terminal.canAsk) throw error;
-      const hint = 'this line was not written; type it again, or end the input with ctrl-D';
+      const next = 'this line was not written; type it again, or end the input with ctrl-D';
+      const hint = error.failure.hint === undefined ? next : `${error.failure.hint}\n${next}`;
       terminal.err(renderFailure({ ...error.failure, hint }, false));
     }
 }
