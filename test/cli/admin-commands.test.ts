@@ -87,10 +87,11 @@ describe('topic', () => {
     expect(await noteOf(alterTopic, { replicas: '2', reset: ['min.insync.replicas'], dryRun: true })).toBe('');
   });
 
-  test('alter prints the new number of replicas', async () => {
+  test('alter prints the new number of replicas, and says that they must copy the log first', async () => {
     const cluster = await smallCluster();
     await cluster.run((context) => createTopic(context, 'carts', { partitions: '2', replicas: '1' }));
-    const { stdout } = await cluster.run((context) => alterTopic(context, 'carts', { replicas: '2' }));
+    const { stdout, stderr } = await cluster.run((context) => alterTopic(context, 'carts', { replicas: '2' }));
+    expect(stderr).toContain('odradek partition moves');
     expect(stdout).toContain('topic carts was changed: 2 partitions, 2 replicas each');
   });
 

@@ -60,6 +60,10 @@ export async function alterTopic(context: CommandContext, name: string, options:
     plain: { ...plain, ...(replicationFactor !== undefined && { replicationFactor }), metadataRevision: revision },
     text: () => `topic ${name} ${result}: ${changes.join('; ')}${isReady || validateOnly ? '' : notReady}\n`,
   });
+  if (replicationFactor !== undefined && !validateOnly)
+    context.terminal.err(
+      'new replicas protect the records only after they have copied the log; to see the progress, run: odradek partition moves\n',
+    );
   warnIgnoredConfigs(context.terminal, update.configs);
   await checkInSyncMin(context, name, update);
 }
