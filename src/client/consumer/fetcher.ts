@@ -683,7 +683,11 @@ function errorOfFailure(failure: FetchFailure, { topic, partition }: PartitionNa
     case 'refused':
       return failure.error;
     case 'deleted':
-      return new OdradekError({ code: 'unknown-topic', message: `the topic ${topic} was deleted`, facts });
+      return new OdradekError({
+        code: 'unknown-topic',
+        message: `the topic ${topic} was deleted, or the client has lost its permission for the topic`,
+        facts,
+      });
     default:
       return assertUnreachable(failure);
   }
