@@ -253,7 +253,7 @@ function clientClosed(purpose: string, latest: OdradekError | undefined): Odrade
   return new OdradekError({ code: 'closed', message, mayHaveHappened, cause: latest });
 }
 
-function unknownOutcome(cause: OdradekError): OdradekError {
+export function unknownOutcome(cause: OdradekError): OdradekError {
   const { code, facts } = cause;
   const message = `${cause.message} (${code}), but an earlier attempt may have succeeded`;
   return new OdradekError({ code: 'outcome-unknown', message, mayHaveHappened: true, facts, cause });

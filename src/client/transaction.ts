@@ -17,6 +17,7 @@ import {
   type BatchInTransaction,
   type TransactRequest,
 } from '../wire/api/transactions.ts';
+import { unknownOutcome } from './cluster-calls.ts';
 import type { KnownTopic } from './cluster-view.ts';
 import type { Consumer, OffsetsInTransaction } from './consumer/consumer.ts';
 import type { ConsumedRecord } from './consumer/record.ts';
@@ -190,8 +191,10 @@ export class TransactionSender implements ClientMember {
       try {
         return await this.#client.caller.call(call, time.remainingOptions);
       } catch (error) {
-        const isUnknown = error instanceof OdradekError && error.mayHaveHappened && error.code !== 'closed';
-        if (!isUnknown || time.findExpiry() !== undefined) throw error;
+        if (!(error instanceof OdradekError)) throw error;
+        // Every earlier attempt had an unknown outcome, and may have committed the transaction.
+        if (!error.mayHaveHappened) throw attempts === 1 || provesAbort(error) ? error : unknownOutcome(error);
+        if (error.code === 'closed' || time.findExpiry() !== undefined) throw error;
         await time.sleep(retryDelayMs(attempts));
       }
   }
@@ -274,6 +277,12 @@ export class TransactionSender implements ClientMember {
     for (const [partition, encoder] of encoders) finish(partition, encoder);
     return batches;
   }
+}
+
+/** Returns true for errors that the coordinator returns only after it has aborted the transaction. */
+function provesAbort({ code, action }: OdradekError): boolean {
+  const codes: readonly string[] = ['invalid-transaction-state', 'end-offset-conflict', 'message-too-large'];
+  return codes.includes(code) || action === 'rejoin-group';
 }
 
 function tooLarge(topic: string): OdradekError {

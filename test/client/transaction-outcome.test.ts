@@ -1,7 +1,9 @@
 /**
- * Transactions with one batch, whose leader does not answer in time.
+ * Transactions whose leader or coordinator does not answer in time.
  */
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { ClusterCalls } from '../../src/client/cluster-calls.ts';
+import { OdradekError } from '../../src/client/errors.ts';
 import { delay } from '../../src/ports/clock.ts';
 import { LogCluster } from '../node/log-cluster.ts';
 import { ClientProcess } from './client-process.ts';
@@ -44,4 +46,24 @@ test('a transaction waits until the delayed batch of an earlier failed transacti
   expect(log.cluster.simulation.world.nowMs - startMs).toBeGreaterThan(clogMs);
   expect(await log.recordTexts(1, 0)).toEqual(['before', 'first']);
   await machine.run(() => client.close());
+});
+
+test.each([
+  ['time-over', true],
+  ['topic-authorization-failed', true],
+  ['end-offset-conflict', false],
+] as const)('after an attempt with an unknown outcome, the error %s has mayHaveHappened=%s', async (code, expected) => {
+  const { machine, client } = await startClient(243);
+  const call = vi.spyOn(ClusterCalls.prototype, 'call');
+  onTestFinished(() => call.mockRestore());
+  call.mockRejectedValueOnce(new OdradekError({ code: 'outcome-unknown', message: 'first', mayHaveHappened: true }));
+  call.mockRejectedValueOnce(new OdradekError({ code, message: 'second' }));
+  const failure = await machine.run(() =>
+    client
+      .transaction((transaction) => {
+        for (const partition of [0, 1]) transaction.send('orders', { value: 'both', partition });
+      })
+      .catch((error: unknown) => error),
+  );
+  expect(failure).toMatchObject({ mayHaveHappened: expected, message: expect.stringContaining('second') as string });
 });

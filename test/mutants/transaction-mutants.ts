@@ -387,6 +387,15 @@ export const transactionMutants: readonly Mutant[] = [
     breaks: /a transaction waits until the delayed batch/,
   },
   {
+    id: 'X122',
+    bug: 'a failed retry hides the unknown outcome of an earlier attempt of a transaction',
+    file: 'src/client/transaction.ts',
+    find: 'attempts === 1 || provesAbort(error)',
+    replace: 'true',
+    tests: ['test/client/transaction-outcome.test.ts'],
+    breaks: /after an attempt with an unknown outcome/,
+  },
+  {
     id: 'X120',
     bug: 'the client commits the records and offsets of a transaction although its function has thrown an error',
     file: 'src/client/transaction.ts',
