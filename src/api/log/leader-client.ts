@@ -153,9 +153,12 @@ export class LeaderClient {
   ): Promise<Result<Reply, ApiProblem>> {
     const { clock, metadata, nodes } = this.#options;
     let isUncertain = false;
+    // If any attempt may have written the records, the error must tell the client that the outcome is unknown. The last
+    // error could wrongly suggest that nothing was written.
+    const fail = (last: ApiProblem): Result<never, ApiProblem> => refused(isUncertain ? outcomeUnknown(last) : last);
     for (let retryMs = retryMsMin; ; retryMs = Math.min(2 * retryMs, retryMsMax)) {
       const found = metadata.find();
-      if (!found.ok) return found;
+      if (!found.ok) return fail(found.problem);
       const { image } = found.value;
       const { topics, brokers } = image;
       const state = topics.get(topicId)?.partitions[partition];
@@ -165,16 +168,14 @@ export class LeaderClient {
           message: `topic ${topicId} has no partition ${partition}, or the topic was deleted`,
         });
       const problem = operation && findTopicProblem(context, image, { operation, topicId });
-      if (problem !== undefined) return refused(problem);
+      if (problem !== undefined) return fail(problem);
       const leader = state.leader === undefined ? undefined : brokers.get(state.leader);
       const reply = leader === undefined ? refused(noLeader) : await attempt(leader);
       if (reply.ok) return reply;
       const { action } = errorCodes[reply.problem.error];
       isUncertain ||= action === 'resolve-outcome';
       const isLate = clock.monotonicMs() + retryMs >= deadlineMs || context.cancelled.aborted || nodes.isClosed;
-      // If any attempt may have written the records, the error must tell the client that the outcome is unknown. The
-      // error of the last attempt could wrongly suggest that nothing was written.
-      if (isLate || !retriedActions.has(action)) return isUncertain ? refused(outcomeUnknown(reply.problem)) : reply;
+      if (isLate || !retriedActions.has(action)) return fail(reply.problem);
       await delay(clock, retryMs);
     }
   }
