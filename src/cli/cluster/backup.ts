@@ -107,7 +107,7 @@ export async function createBackup(context: CommandContext, folder: string): Pro
     for (const [at, { name, replicationFactor }] of summaries.entries()) {
       const { configs } = await admin.topics.get(name);
       const copy = new TopicReader({ context, client, progress, partitions: ends[at] ?? [], groups });
-      const file = createWriteStream(recordsFile(folder, name), { flush: true });
+      const file = createWriteStream(recordsFile(folder, name), { flush: true, mode: 0o600 });
       await pipeline(copy.lines(), createGzip({ level: 1 }), file);
       const { records } = copy;
       topics.push({ name, replicationFactor, configs: Object.fromEntries(configs), records });
@@ -351,11 +351,13 @@ async function checkEmpty(admin: Admin): Promise<void> {
 }
 
 /**
- * Restores the ACLs, the quotas and, last, the users. Users therefore cannot log in until everything else is restored.
- * If an earlier step fails, no users are created.
+ * Restores the ACLs, the quotas and, last, the users. Users with a password therefore cannot log in until everything
+ * else is restored. If an earlier step fails, no users are created.
  */
 async function restoreAccess(admin: Admin, { acls, quotas, users = [] }: Backup): Promise<void> {
-  await updateAllAcls(admin.security, 'add', acls);
+  // Users with a certificate or a token can already connect, so no rule may allow access before all denials exist.
+  const denials = acls.filter(({ permission }) => permission === 'deny');
+  await updateAllAcls(admin.security, 'add', [...denials, ...acls.filter(({ permission }) => permission !== 'deny')]);
   for (const quota of quotas) await admin.security.setQuota(quota);
   for (const user of users) await restoreUser(admin, user);
 }

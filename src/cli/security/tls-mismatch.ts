@@ -33,7 +33,7 @@ async function explainPlaintextNode(error: CliError, brokers: readonly string[],
       exit: 'not-authorised',
       reason: 'AUTHENTICATION_FAILED',
       message: `the node at ${endpoint} does not use TLS, but ${option} needs TLS`,
-      hint: `run the command without ${option};\nthe option can also come from a context, or from an environment variable that begins with ODRADEK_`,
+      hint: `if this cluster should use TLS, do not continue: the answer may come from an attacker;\notherwise, run the command without ${option};\nthe option can also come from a context, or from an environment variable that begins with ODRADEK_`,
     },
     error,
   );
