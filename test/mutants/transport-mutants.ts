@@ -131,8 +131,16 @@ const plans: readonly Plan[] = [
     id: 'T31',
     bug: 'the lowest rate of catch-up depends on all new records of the broker',
     file: 'src/broker/replication/replica-pushes.ts',
-    find: ' && metadata.inSync.length < metadata.replicas.length)',
-    replace: ')',
+    find: 'bytes * catchUpFollowers;',
+    replace: 'bytes;',
+    breaks: /only the leader counts new records for catch-up/,
+  },
+  {
+    id: 'T33',
+    bug: 'two followers that catch up share a rate that is enough for only one follower',
+    file: 'src/broker/replication/replica-pushes.ts',
+    find: 'bytes * catchUpFollowers;',
+    replace: 'bytes * Math.min(1, catchUpFollowers);',
     breaks: /only the leader counts new records for catch-up/,
   },
   {

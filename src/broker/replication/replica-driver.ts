@@ -392,7 +392,7 @@ export class ReplicaDriver {
   #append({ batches, awaited }: Extract<PartitionEffect, { type: 'append' }>): void {
     const written = this.log.append(batches, awaited).catch(() => {});
     this.#pushes.onAppending(batches, written);
-    this.#appendedBytes += this.#options.appendStats.add(batches, this.view);
+    this.#appendedBytes += this.#options.appendStats.add(batches, this.#pushes.catchUpFollowers);
     if (this.#appendedBytes < producerSnapshotIntervalBytes) return;
     this.#appendedBytes = 0;
     this.log.saveProducerSnapshot(() => this.#encodeProducers()).catch(() => {});

@@ -32,8 +32,8 @@ export class AppendStats {
   readonly produceLatency = new ProduceLatency();
   totalBytes = 0;
   /**
-   * Number of bytes that this broker, as the leader, has appended to partitions that have an out-of-sync replica.
-   * Replicas that catch up must also receive these bytes.
+   * Number of bytes that this broker, as the leader, has appended while followers were catching up. Each of these
+   * followers must also receive the bytes, so the bytes count once for each follower.
    */
   catchUpBytes = 0;
   /**
@@ -43,11 +43,10 @@ export class AppendStats {
   urgentPushes = 0;
   cachedBytes = 0;
 
-  add(batches: readonly AssignedBatch[], { role, metadata }: Pick<PartitionView, 'role' | 'metadata'>): number {
+  add(batches: readonly AssignedBatch[], catchUpFollowers: number): number {
     const bytes = batches.reduce((sum, { ownedBytes }) => sum + ownedBytes.length, 0);
     this.totalBytes += bytes;
-    if (role === 'leader' && metadata !== undefined && metadata.inSync.length < metadata.replicas.length)
-      this.catchUpBytes += bytes;
+    this.catchUpBytes += bytes * catchUpFollowers;
     return bytes;
   }
 
@@ -188,6 +187,15 @@ export class ReplicaPushes {
   close(): void {
     this.#isOver = true;
     this.#recentBatches.clear();
+  }
+
+  /** Number of followers that are not in sync, and to which this leader sends batches. */
+  get catchUpFollowers(): number {
+    const { role, metadata } = this.#options.view;
+    if (role !== 'leader' || metadata === undefined || metadata.inSync.length === metadata.replicas.length) return 0;
+    return metadata.replicas.filter(
+      ({ brokerId }) => !metadata.inSync.includes(brokerId) && this.#laneByBroker.get(brokerId) === 'catch-up',
+    ).length;
   }
 
   /** Caches the batches if this replica is a leader with followers. `written` settles when the log has written them. */

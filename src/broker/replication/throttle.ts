@@ -146,7 +146,7 @@ const measuredMsMax = 60_000;
 export interface CatchUpThrottleOptions {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly bytesPerSecondMax: () => number;
-  /** Number of bytes that were appended to partitions that have an out-of-sync replica. */
+  /** Number of bytes that were appended during catch-up, counted once for each follower that catches up. */
   readonly appendedBytes: () => number;
   /** Number of bytes that the broker has sent to replicas that catch up. */
   readonly sentBytes: () => number;
@@ -159,8 +159,8 @@ export interface CatchUpThrottleOptions {
  * Limits the rate at which a broker sends data to replicas that catch up. Without a limit, a replica that is gigabytes
  * behind would use the disk and the processor that producers need. While produce latency is normal, the rate increases
  * up to the configured maximum. While produce latency is higher than normal, the rate decreases. The rate never falls
- * below a fixed fraction of the maximum. The limit is also at least 1.5 times as high as the write rate of the
- * partitions that are being copied. Otherwise, the replicas would never catch up.
+ * below a fixed fraction of the maximum. For each replica that catches up, the limit is also at least 1.5 times the
+ * write rate of its partition. Otherwise, the replicas would never catch up.
  */
 export class CatchUpThrottle {
   readonly #options: CatchUpThrottleOptions;
@@ -170,10 +170,8 @@ export class CatchUpThrottle {
   #share = shareMin;
   #slowShare = 0;
   #hasDecreased = false;
-  /**
-   * Amount of catch-up data that the broker has sent, and how long the sending took. The time does not include pauses.
-   */
-  #measured = { bytes: 0, ms: 0 };
+  /** Bytes that were sent and appended during recent catch-up, and its duration without pauses. */
+  readonly #measured = { sent: 0, appended: 0, ms: 0 };
 
   constructor(options: CatchUpThrottleOptions) {
     this.#options = options;
@@ -193,11 +191,14 @@ export class CatchUpThrottle {
   }
 
   /**
-   * `measuredBytesPerSecond` is the average rate at which this broker has recently sent catch-up data. The rate is
-   * undefined before the first catch-up.
+   * `measuredBytesPerSecond` is the average rate at which recent catch-up has reduced the lag of followers: the bytes
+   * that the broker sent, minus the bytes that producers added. The rate is undefined before the first catch-up.
    */
   get rate(): { readonly bytesPerSecondMax: number; readonly measuredBytesPerSecond: number | undefined } {
-    const { bytes, ms } = this.#measured;
+    const { sent, appended, ms } = this.#measured;
+    // If the broker could not send as fast as the limit allowed, the difference can be negative. The result is then
+    // the progress that the limit allows.
+    const bytes = sent - Math.min(appended, sent / appendedRatioMin);
     const measuredBytesPerSecond = ms === 0 ? undefined : Math.round((1000 * bytes) / ms);
     return { bytesPerSecondMax: this.#options.bytesPerSecondMax(), measuredBytesPerSecond };
   }
@@ -208,12 +209,15 @@ export class CatchUpThrottle {
     return { appended: appendedBytes(), sent: sentBytes(), urgent: urgentPushes(), requests: count, slow: slowCount };
   }
 
-  #measure(passedMs: number, bytes: number): void {
-    this.#measured.bytes += bytes;
-    this.#measured.ms += passedMs;
-    if (this.#measured.ms < measuredMsMax) return;
-    this.#measured.bytes /= 2;
-    this.#measured.ms /= 2;
+  #measure(passedMs: number, before: CatchUpCounts, now: CatchUpCounts): void {
+    const measured = this.#measured;
+    measured.sent += now.sent - before.sent;
+    measured.appended += now.appended - before.appended;
+    measured.ms += passedMs;
+    if (measured.ms < measuredMsMax) return;
+    measured.sent /= 2;
+    measured.appended /= 2;
+    measured.ms /= 2;
   }
 
   #countSlow(requests: number, slow: number): void {
@@ -235,7 +239,7 @@ export class CatchUpThrottle {
       this.#slowShare = 0;
       this.#hasDecreased = false;
     } else {
-      this.#measure(passedMs, now.sent - before.sent);
+      this.#measure(passedMs, before, now);
       this.#countSlow(now.requests - before.requests, now.slow - before.slow);
       const isSlower = this.#slowShare > slowShareMax;
       this.#hasDecreased ||= isSlower;

@@ -53,8 +53,8 @@ export interface ClientTraffic {
 export interface CatchUpRate {
   readonly bytesPerSecondMax: number;
   /**
-   * Average rate of the latest transfers. The value is undefined until the broker has sent records to a replica that is
-   * catching up.
+   * Average rate of the latest transfers, without the records that producers wrote during the transfers. The value is
+   * undefined until the broker has sent records to a replica that is catching up.
    */
   readonly measuredBytesPerSecond: number | undefined;
 }

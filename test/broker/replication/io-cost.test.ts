@@ -72,18 +72,23 @@ test('batches that did not fit into memory are read once for each follower, afte
   expect(reads).toHaveBeenCalledTimes(2);
 });
 
-test('only the leader counts new records for catch-up, and only while a replica is out of sync', async () => {
-  const harness = new ReplicaHarness({ replicas: 3, limits: { replicaLagMsMax: 300 } });
-  const stats = [1, 2, 3].map(() => new AppendStats());
+test('only the leader counts new records for catch-up, once for each follower that catches up', async () => {
+  const harness = new ReplicaHarness({ replicas: 5, limits: { replicaLagMsMax: 300 } });
+  const stats = [1, 2, 3, 4, 5].map(() => new AppendStats());
   for (const [at, appendStats] of stats.entries()) await harness.open(at + 1, { appendStats });
   harness.publishMetadata();
-  const counted = (): readonly boolean[] => stats.map(({ catchUpBytes }) => catchUpBytes > 0);
+  const batch = testBatch('x');
+  const counted = (): readonly number[] => stats.map(({ catchUpBytes }) => catchUpBytes / batch.ownedBytes.length);
   expect(await harness.produce(1, 'in sync')).toMatchObject({ type: 'done' });
-  harness.setDisconnected(3, true);
+  for (const id of [4, 5]) harness.setDisconnected(id, true);
   expect(await harness.produce(1, 'the last one in sync', { waitMs: 5000 })).toMatchObject({ type: 'done' });
-  expect(counted()).toEqual([false, false, false]);
-  expect(await harness.produce(1, 'out of sync')).toMatchObject({ type: 'done' });
-  expect(counted()).toEqual([true, false, false]);
+  expect(await harness.produce(1, 'not sent to stopped followers')).toMatchObject({ type: 'done' });
+  expect(counted()).toEqual([0, 0, 0, 0, 0]);
+  for (const id of [4, 5]) harness.setPushesBlocked(id, true);
+  for (const id of [4, 5]) harness.setDisconnected(id, false);
+  await harness.advance(2000);
+  expect(await harness.produce(1, batch)).toMatchObject({ type: 'done' });
+  expect(counted()).toEqual([2, 0, 0, 0, 0]);
 });
 
 test('a leader with a slow disk does not delay pushes of other partitions', async () => {

@@ -141,6 +141,24 @@ test('the measured rate is the average rate of the latest copies, without the pa
   expect(sender.pace.rate.measuredBytesPerSecond).toBeGreaterThan(899_000);
 });
 
+test('the measured rate does not include the records that producers write during the copy', () => {
+  const sender = new CatchUpSender();
+  sender.pass(60_000);
+  for (let second = 0; second < 10; second += 1) {
+    sender.sentBytes += 900_000;
+    sender.pass(1000, { bytes: 500_000 });
+  }
+  expect(sender.pace.rate.measuredBytesPerSecond).toBe(400_000);
+});
+
+test('the measured rate is a third of the sent bytes if producers wrote faster than the broker could send', () => {
+  const sender = new CatchUpSender();
+  sender.pass(60_000);
+  sender.sentBytes += 300_000;
+  sender.pass(1000, { bytes: 500_000 });
+  expect(sender.pace.rate.measuredBytesPerSecond).toBe(100_000);
+});
+
 test('the normal latency is the 90th percentile of the latencies without catch-up', () => {
   const { latency, ...sender } = CatchUpSender.afterWrites();
   expect(latency.normalP90Ms).toBeGreaterThan(1.2 * normalMs);
