@@ -1,12 +1,12 @@
 /**
- * Reads the records of a batch in place, without an object per record:
+ * Reads the records of a batch in place, and creates no object for a record. Example:
  *
  *   while (cursor.next()) use(cursor.offset, cursor.borrowedKey, cursor.borrowedValue);
  *   if (cursor.problem !== undefined) skipRestOfBatch();
  *
- * The broker does not check the records of a producer, so a batch with a valid checksum can contain invalid records.
- * The cursor therefore compares each length and count with the number of remaining bytes. `decompressRecords` creates
- * the cursor.
+ * The broker does not check the records that a producer sends, so a batch with a valid checksum can contain invalid
+ * records. The cursor therefore compares each length and count with the number of remaining bytes.
+ * `decompressRecords` creates the cursor.
  */
 import { offset, type Offset } from '../base/positions.ts';
 import type { BatchHeader } from './header.ts';

@@ -148,8 +148,8 @@ export class HttpListener {
 
   /**
    * Serves a request only after the previous response of its connection is complete. A waiting response has no socket,
-   * so Node.js 20 does not emit `close` for it when the connection closes. A call that started with such a response
-   * would never end.
+   * so Node.js 20 does not emit `close` for it when the connection closes. The call for that request would then
+   * never end.
    *
    * One request is allowed to wait. This can happen without pipelining: a client can receive a response and send its
    * next request before Node.js reports the end of the write. If a second request has to wait, the client is using

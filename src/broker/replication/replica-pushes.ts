@@ -57,7 +57,7 @@ export class AppendStats {
   }
 
   release(bytes: number): void {
-    assert(bytes <= this.cachedBytes, 'the cache must release at most the bytes that it holds', () => ({
+    assert(bytes <= this.cachedBytes, 'the cache must not release more bytes than it holds', () => ({
       bytes,
       kept: this.cachedBytes,
     }));

@@ -1,10 +1,11 @@
 /**
  * Reads batches from the segments.
  *
- * For each batch, the reader verifies the header, the order of the offsets, and the header checksum. Only this broker
- * has the header checksums. Consumers and followers verify the batch checksum themselves. For all other callers, the
- * reader verifies the batch checksum as well (`check`). If a check fails, the batch is damaged or the index is wrong.
- * To find the cause, the reader verifies the whole segment (`inspection.ts`).
+ * For each batch, the reader verifies the header, the order of the offsets, and the header checksum. The header
+ * checksum is not sent to consumers and followers, so only the reader can verify it. Consumers and followers verify the
+ * batch checksum themselves. For all other callers, the reader verifies the batch checksum as well (`check`). If a
+ * check fails, the batch is damaged or the index is wrong. To find the cause, the reader verifies the whole segment
+ * (`inspection.ts`).
  */
 import { assert, FaultError } from '../../base/assert.ts';
 import type { EpochHistory } from '../../base/epoch-history.ts';

@@ -33,7 +33,7 @@ export interface LogCheckOptions extends VanishRules {
 export interface LogVerdict {
   /** True if the history has no violation. */
   readonly holds: boolean;
-  /** Violations and noted anomalies, in the order of `logAnomalies`. */
+  /** All anomalies, including the anomalies that are not violations. `logAnomalies` defines their order. */
   readonly anomalies: readonly LogAnomaly[];
   readonly counts: ReadonlyMap<LogAnomalyName, number>;
   readonly summary: LogSummary;
