@@ -14,7 +14,7 @@ import type { PartitionView } from '../../partition/view.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { splitBatches } from '../../record/decompress.ts';
 import type { PartitionLog } from '../../storage/log/log.ts';
-import type { PushLane, ReplicaPeers } from './protocol.ts';
+import type { ReplicaPeers } from './protocol.ts';
 import { ProduceLatency } from './throttle.ts';
 
 /**
@@ -170,7 +170,7 @@ export interface ReplicaPushesOptions {
 
 export class ReplicaPushes {
   readonly #options: ReplicaPushesOptions;
-  readonly #laneByBroker = new Map<BrokerId, PushLane>();
+  readonly #lastPushes = new Map<BrokerId, PushEffect>();
   /** High watermarks that the leader has not sent yet. */
   readonly #positions = new Map<BrokerId, DelayedPositions>();
   #positionsDelay: Promise<void> | undefined;
@@ -191,11 +191,13 @@ export class ReplicaPushes {
 
   /** Number of followers that are not in sync, and to which this leader sends batches. */
   get catchUpFollowers(): number {
-    const { role, metadata } = this.#options.view;
+    const { view } = this.#options;
+    const { role, metadata } = view;
     if (role !== 'leader' || metadata === undefined || metadata.inSync.length === metadata.replicas.length) return 0;
-    return metadata.replicas.filter(
-      ({ brokerId }) => !metadata.inSync.includes(brokerId) && this.#laneByBroker.get(brokerId) === 'catch-up',
-    ).length;
+    let count = 0;
+    for (const [to, push] of this.#lastPushes)
+      if (!metadata.inSync.includes(to) && view.isCurrentSession(to, push)) count += 1;
+    return count;
   }
 
   /** Caches the batches if this replica is a leader with followers. `written` settles when the log has written them. */
@@ -216,7 +218,7 @@ export class ReplicaPushes {
     const { peers, key, clock, view, appendStats } = this.#options;
     const read = { next: from, bytes: 0 };
     if (lane === 'catch-up' && view.metadata !== undefined && isFragile(view.metadata)) appendStats.urgentPushes += 1;
-    this.#laneByBroker.set(to, lane);
+    this.#lastPushes.set(to, effect);
     const positions = this.#positions.get(to);
     if (positions !== undefined) positions.isSuperseded = true;
     this.#positions.delete(to);
@@ -267,7 +269,7 @@ export class ReplicaPushes {
       return waiting.isSuperseded || this.#isOver ? undefined : waiting.message;
     };
     if (waiting.isSuperseded) return undefined;
-    const isSent = await peers.push(to, key, this.#laneByBroker.get(to) ?? 'tail', () =>
+    const isSent = await peers.push(to, key, this.#lastPushes.get(to)?.lane ?? 'tail', () =>
       Promise.resolve(takeMessage()),
     );
     takeMessage();

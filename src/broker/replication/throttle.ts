@@ -196,8 +196,8 @@ export class CatchUpThrottle {
    */
   get rate(): { readonly bytesPerSecondMax: number; readonly measuredBytesPerSecond: number | undefined } {
     const { sent, appended, ms } = this.#measured;
-    // If the broker could not send as fast as the limit allowed, the difference can be negative. The result is then
-    // the progress that the limit allows.
+    // The limit leaves at least a third of the sent bytes for old records. If the broker could not reach the limit for
+    // a while, the difference can be smaller or negative, and would predict endless moves after the overload has ended.
     const bytes = sent - Math.min(appended, sent / appendedRatioMin);
     const measuredBytesPerSecond = ms === 0 ? undefined : Math.round((1000 * bytes) / ms);
     return { bytesPerSecondMax: this.#options.bytesPerSecondMax(), measuredBytesPerSecond };

@@ -89,6 +89,9 @@ test('only the leader counts new records for catch-up, once for each follower th
   await harness.advance(2000);
   expect(await harness.produce(1, batch)).toMatchObject({ type: 'done' });
   expect(counted()).toEqual([2, 0, 0, 0, 0]);
+  harness.setDisconnected(5, true);
+  expect(await harness.produce(1, batch)).toMatchObject({ type: 'done' });
+  expect(counted()).toEqual([3, 0, 0, 0, 0]);
 });
 
 test('a leader with a slow disk does not delay pushes of other partitions', async () => {
