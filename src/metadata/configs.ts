@@ -32,6 +32,9 @@ const mebibyte = 1024 * 1024;
 const dayMs = 24 * 60 * 60 * 1000;
 const safeMax = Number.MAX_SAFE_INTEGER;
 
+/** The highest value of `max.message.bytes`. */
+export const batchBytesLimit = 8 * mebibyte - 64 * 1024;
+
 /** As in Kafka, -1 means no limit. */
 const unlimited = -1;
 
@@ -133,7 +136,7 @@ const definitions = [
   }),
   ofTopics({
     name: 'max.message.bytes',
-    type: { type: 'bytes', min: 1024, max: 8 * mebibyte - 64 * 1024 },
+    type: { type: 'bytes', min: 1024, max: batchBytesLimit },
     defaultValue: String(mebibyte),
     doc: 'Maximum size of a record batch.',
   }),

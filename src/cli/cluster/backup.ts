@@ -23,6 +23,7 @@ import { OdradekError } from '../../client/errors.ts';
 import { recordBytesLimit } from '../../client/producer/options.ts';
 import type { RecordToSend } from '../../client/topic.ts';
 import type { Acl, Quota, ScramMechanism } from '../../metadata/access.ts';
+import { batchBytesLimit } from '../../metadata/configs.ts';
 import { isInternalTopic } from '../../metadata/image.ts';
 import type { CodecName } from '../../record/compression/codecs.ts';
 import type { UserWithPassword } from '../../wire/api/security.ts';
@@ -39,8 +40,6 @@ import { pipedLines } from '../terminal.ts';
 
 const formatVersion = 1;
 const backupFile = 'backup.json';
-/** The highest value of `max.message.bytes`. */
-const batchBytesMax = 8128 * 1024;
 
 interface GroupPosition {
   readonly group: string;
@@ -276,7 +275,7 @@ interface RestoreOptions {
  */
 const temporaryConfigs = {
   'cleanup.policy': 'none',
-  'max.message.bytes': batchBytesMax,
+  'max.message.bytes': batchBytesLimit,
   'message.timestamp.after.max.ms': Number.MAX_SAFE_INTEGER,
   'message.timestamp.before.max.ms': Number.MAX_SAFE_INTEGER,
   'message.timestamp.type': 'create-time',

@@ -7,6 +7,7 @@ import { OdradekError } from '../../client/errors.ts';
 import type { ProducerOptions } from '../../client/producer/options.ts';
 import type { Producer } from '../../client/producer/producer.ts';
 import type { RecordToSend } from '../../client/topic.ts';
+import { batchBytesLimit } from '../../metadata/configs.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { failureOf, type CommandContext } from '../cluster-client.ts';
 import { CliError, type CliFailure } from '../errors.ts';
@@ -207,7 +208,7 @@ export class BulkWriter {
         recordBytesMax === undefined
           ? message
           : `record ${this.#sent} is larger than the ${Number(recordBytesMax)} bytes that topic ${topic} allows`,
-      hint: `to raise the limit to its maximum, run: odradek topic alter ${topic} --config max.message.bytes=8128KiB`,
+      hint: `to raise the limit to its maximum, run: odradek topic alter ${topic} --config max.message.bytes=${batchBytesLimit / 1024}KiB`,
     };
   }
 }
