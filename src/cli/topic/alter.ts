@@ -25,10 +25,8 @@ interface AlterOptions {
 
 export async function alterTopic(context: CommandContext, name: string, options: AlterOptions): Promise<void> {
   const { config = [], reset = [], assignment = [], plan = false, dryRun: validateOnly = false } = options;
-  const configs: readonly ConfigChange[] = [
-    ...config.map(readTopicConfig),
-    ...reset.map((each) => ({ name: each, value: undefined })),
-  ];
+  const newValues = config.map(readTopicConfig);
+  const configs: readonly ConfigChange[] = [...newValues, ...reset.map((each) => ({ name: each, value: undefined }))];
   const partitions = readOptionalCount('--partitions', options.partitions);
   const replicationFactor = readOptionalCount('--replicas', options.replicas ?? options.replicationFactor);
   if (configs.length === 0 && partitions === undefined && replicationFactor === undefined)
@@ -53,7 +51,7 @@ export async function alterTopic(context: CommandContext, name: string, options:
   const replicas = replicationFactor === undefined ? '' : `, ${counted(replicationFactor, 'replica')} each`;
   const size = counted(reply.partitionCount, 'partition') + replicas;
   const changes = [size];
-  if (config.length > 0) changes.push(`set ${config.map((each) => readTopicConfig(each).name).join(', ')}`);
+  if (newValues.length > 0) changes.push(`set ${newValues.map((each) => each.name).join(', ')}`);
   if (reset.length > 0) changes.push(`reset ${reset.join(', ')}`);
   await printDetails(context, {
     name,
