@@ -35,6 +35,11 @@ async function hashesOf(client: OdradekClient) {
   return users;
 }
 
+function expectPrivate(folder: string, files: readonly string[]): void {
+  for (const file of files)
+    expect(statSync(join(folder, file)).mode % 0o1000, `only the owner can read ${file}`).toBe(0o600);
+}
+
 interface Loads {
   isOver: boolean;
 }
@@ -142,7 +147,7 @@ test(
     }
     expect((await readAll(from, 'payments')).flat().filter(Boolean)).toEqual(['committed', 'open', 'later']);
     expect(await readAll(to, 'payments')).toEqual([['committed'], [], []]);
-    expect(statSync(join(folder, 'backup.json')).mode % 0o1000, 'only the owner can read the file').toBe(0o600);
+    expectPrivate(folder, ['backup.json', 'topics/orders.ndjson.gz', 'topics/payments.ndjson.gz']);
     const [before, after] = await Promise.all([from, to].map(hashesOf));
     expect(after).toEqual(before);
     expect(after?.map(({ name, passwordHashes }) => [name, passwordHashes.length])).toEqual([['shop', 2]]);
