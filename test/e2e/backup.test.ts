@@ -9,6 +9,7 @@ import { gzipSync } from 'node:zlib';
 import { Kafka, logLevel } from 'kafkajs';
 import { afterAll, expect, test, vi } from 'vitest';
 import { connect, type OdradekClient } from '../../src/index.ts';
+import { startCluster } from '../../src/testing/index.ts';
 import { ProcessFixture } from './node-process.ts';
 
 const bench = new ProcessFixture();
@@ -264,4 +265,26 @@ test(
       writeFileSync(path, intact);
       expect(await run('-b', target.api, 'backup', 'restore', folder)).toContain('copied 2 topics, 2 records');
     }),
+);
+
+test('a restore prints one notice if the cluster has enough brokers for more replicas', { timeout: 120_000 }, () =>
+  withTwoClusters(async (source, single, folder) => {
+    const names = ['first', 'second'];
+    for (const name of names) await source.client.producer().send(name, { value: name });
+    await run('-b', source.api, 'backup', 'create', folder);
+    const noticesOf = async (api: string, ...options: readonly string[]): Promise<readonly string[]> => {
+      const { exitCode, stderr } = await bench.run(['-b', api, 'backup', 'restore', folder, ...options]);
+      expect(exitCode, stderr).toBe(0);
+      return stderr.split('\n').filter((line) => line.includes('topic alter'));
+    };
+    expect(await noticesOf(single.api)).toEqual([]);
+    await using larger = await startCluster({ brokers: 3, ports: true });
+    const api = larger.endpoints.join(',');
+    expect(await noticesOf(api)).toEqual([
+      expect.stringMatching(/2 topics with fewer than 3 replicas.*3 active brokers.*topic alter NAME --replicas 3$/),
+    ]);
+    const admin = (await larger.connect()).admin();
+    for (const name of names) await admin.topics.delete(name);
+    expect(await noticesOf(api, '--replicas', '1'), 'the user has chosen the number of replicas').toEqual([]);
+  }),
 );

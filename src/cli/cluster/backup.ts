@@ -289,6 +289,7 @@ export async function restoreBackup(context: CommandContext, folder: string, opt
     const backup = readBackup(folder);
     const admin = client.admin();
     await checkEmpty(admin);
+    const { brokerCount, fencedBrokerCount } = await admin.cluster.get();
     if (Object.keys(backup.configs).length > 0) await admin.cluster.setConfigs('cluster', backup.configs);
     // A signal ends the process without an error message, so the command prints this warning in advance.
     context.terminal.err(
@@ -309,6 +310,7 @@ export async function restoreBackup(context: CommandContext, folder: string, opt
     for (const topic of backup.topics) await restoreTopicConfigs(admin, topic);
     await restoreAccess(admin, backup);
     isIncomplete = false;
+    if (replicas === undefined) warnFewReplicas(context, backup.topics, brokerCount - fencedBrokerCount);
     if ((backup.users ?? []).length > 0)
       context.terminal.err(
         'all users in the backup can log in with the passwords from the backup; if a user must no longer have access, run: odradek user delete NAME\n',
@@ -317,6 +319,18 @@ export async function restoreBackup(context: CommandContext, folder: string, opt
   }).catch((error: unknown) => {
     throw isIncomplete && error instanceof CliError ? incompleteRestoreError(error) : error;
   });
+}
+
+/** More brokers than this are no reason to recommend more replicas. */
+const recommendedReplicasMax = 3;
+
+function warnFewReplicas({ terminal }: CommandContext, topics: readonly TopicBackup[], brokerCount: number): void {
+  const recommended = Math.min(brokerCount, recommendedReplicasMax);
+  const { length: count } = topics.filter(({ replicationFactor }) => replicationFactor < recommended);
+  if (count === 0) return;
+  terminal.err(
+    `restored ${counted(count, 'topic')} with fewer than ${recommended} replicas, as in the backup, but the cluster has ${brokerCount} active brokers; to add replicas, run: odradek topic alter NAME --replicas ${recommended}\n`,
+  );
 }
 
 /** Sets each temporary config to its original value, or removes the config if the original topic did not set it. */
