@@ -132,8 +132,10 @@ export class TransactionSender implements ClientMember {
     const content = { records, expectedEnds, offsets: transaction.end() };
     if (records.size + expectedEnds.length + content.offsets.length === 0) return value;
     const time = new Deadline(this.#client.clock, options, 'commit the transaction');
-    const committed = this.#last.then(() => this.#commit(content, time));
-    this.#last = committed.catch(() => this.#settled);
+    const earlier = this.#last;
+    const committed = waitInQueue(earlier, content, time).then(() => this.#commit(content, time));
+    // If this transaction times out in the queue, the next transaction must still wait for the earlier transactions.
+    this.#last = Promise.allSettled([earlier, committed]).then(() => this.#settled);
     await committed;
     return value;
   }
@@ -276,6 +278,18 @@ export class TransactionSender implements ClientMember {
     }
     for (const [partition, encoder] of encoders) finish(partition, encoder);
     return batches;
+  }
+}
+
+/** Waits until the earlier transactions have ended. After a timeout, the waiting transaction fails without effect. */
+async function waitInQueue(earlier: Promise<void>, { offsets }: TransactionContent, time: Deadline): Promise<void> {
+  const ended = earlier.then(() => true);
+  while ((await time.race(ended)) === undefined) {
+    const expiry = time.findExpiry();
+    if (expiry === undefined) continue;
+    // An earlier transaction may still commit offsets, so the consumer must read the committed offsets after its end.
+    for (const { onFailed } of offsets) onFailed(earlier);
+    throw expiry;
   }
 }
 

@@ -3,7 +3,10 @@
  */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { ClusterCalls } from '../../src/client/cluster-calls.ts';
+import type { Consumer } from '../../src/client/consumer/consumer.ts';
+import type { ConsumedRecord } from '../../src/client/consumer/record.ts';
 import { OdradekError } from '../../src/client/errors.ts';
+import type { Transaction } from '../../src/client/transaction.ts';
 import { delay } from '../../src/ports/clock.ts';
 import { LogCluster } from '../node/log-cluster.ts';
 import { ClientProcess } from './client-process.ts';
@@ -66,4 +69,39 @@ test.each([
       .catch((error: unknown) => error),
   );
   expect(failure).toMatchObject({ mayHaveHappened: expected, message: expect.stringContaining('second') as string });
+});
+
+test('a transaction times out without effect while it waits for an earlier transaction with an unknown outcome', async () => {
+  const { log, machine, write, network } = await startClient(244);
+  const { world } = log.cluster.simulation;
+  const clogMs = 6_000;
+  network.links.link('client', 'n1').clog(clogMs);
+  const startMs = world.nowMs;
+  const failureOf = (partition: number, value: string) =>
+    machine.run(() => write(partition, value, 1_000).catch((error: unknown) => error));
+  expect(await failureOf(0, 'first')).toMatchObject({ mayHaveHappened: true });
+  expect(await failureOf(1, 'second')).toMatchObject({ code: 'time-over', mayHaveHappened: false });
+  expect(world.nowMs - startMs).toBeLessThan(3_000);
+  await machine.run(() => write(1, 'third'));
+  expect(world.nowMs - startMs, 'the third transaction still waits for the first').toBeGreaterThan(clogMs);
+  expect(await log.recordTexts(2, 1)).toEqual(['before', 'third']);
+});
+
+test('after a timeout in the queue, the consumer restarts only when the earlier transaction has ended', async () => {
+  const { log, machine, client, write, network } = await startClient(245);
+  const { world } = log.cluster.simulation;
+  const clogMs = 6_000;
+  network.links.link('client', 'n1').clog(clogMs);
+  const startMs = world.nowMs;
+  const onFailed = vi.fn((settled: Promise<void>) => settled.then(() => world.nowMs - startMs));
+  const consumer = { offsetsAfter: () => ({ onFailed }) } as unknown as Consumer;
+  await machine.run(() => write(0, 'first', 1_000).catch(() => {}));
+  const commit = (transaction: Transaction): void => transaction.commit(consumer, {} as ConsumedRecord);
+  const failure = await machine.run(() =>
+    client.transaction(commit, { timeoutMs: 1_000 }).catch((error: unknown) => error),
+  );
+  expect(failure).toMatchObject({ code: 'time-over', mayHaveHappened: false });
+  expect(onFailed).toHaveBeenCalledOnce();
+  const settledAfterMs = await machine.run(async () => (await onFailed.mock.results[0]?.value) as number);
+  expect(settledAfterMs).toBeGreaterThan(clogMs);
 });

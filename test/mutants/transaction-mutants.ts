@@ -396,6 +396,15 @@ export const transactionMutants: readonly Mutant[] = [
     breaks: /after an attempt with an unknown outcome/,
   },
   {
+    id: 'X123',
+    bug: 'after a timeout in the queue, the next transaction does not wait for an earlier unknown outcome',
+    file: 'src/client/transaction.ts',
+    find: 'Promise.allSettled([earlier, committed]).then(() => this.#settled)',
+    replace: 'committed.catch(() => {})',
+    tests: ['test/client/transaction-outcome.test.ts'],
+    breaks: /a transaction times out without effect while it waits/,
+  },
+  {
     id: 'X120',
     bug: 'the client commits the records and offsets of a transaction although its function has thrown an error',
     file: 'src/client/transaction.ts',
