@@ -35,8 +35,6 @@ interface CallOptions {
    * timeout. The default is the timeout of one call.
    */
   readonly retryMsMax?: number | undefined;
-  /** Replaces the hint that recommends `odradek cluster health` if the cluster is unavailable. */
-  readonly stoppedHint?: string;
 }
 
 /**
@@ -48,7 +46,7 @@ interface CallOptions {
 export async function callCluster<Value>(
   context: CommandContext,
   work: (admin: Admin, client: ClientContext) => Promise<Value>,
-  { needsLeader = false, retryMsMax = context.options.timeoutMs, stoppedHint }: CallOptions = {},
+  { needsLeader = false, retryMsMax = context.options.timeoutMs }: CallOptions = {},
 ): Promise<Value> {
   const { brokers, timeoutMs } = context.options;
   let oldFrom: string | undefined;
@@ -63,7 +61,7 @@ export async function callCluster<Value>(
   try {
     return await work(new Admin(client), client);
   } catch (error) {
-    throw cliErrorOf(error, { ...context.options, timeoutMs: retryMsMax }, stoppedHint);
+    throw cliErrorOf(error, { ...context.options, timeoutMs: retryMsMax });
   } finally {
     line.end();
     closeConnections(client);
@@ -123,8 +121,8 @@ export function outageLog(terminal: Terminal): EventLog {
   return log;
 }
 
-function cliErrorOf(error: unknown, options: CommonOptions, stoppedHint?: string): unknown {
-  return error instanceof OdradekError ? new CliError(failureOf(error, options, stoppedHint), error) : error;
+function cliErrorOf(error: unknown, options: CommonOptions): unknown {
+  return error instanceof OdradekError ? new CliError(failureOf(error, options), error) : error;
 }
 
 const wrongNodeHint = 'the node may run another release, or another program may use this address';
@@ -141,10 +139,10 @@ function isOnThisMachine(brokers: readonly string[]): boolean {
   return brokers.every((endpoint) => isLoopback(hostAndPort(endpoint)));
 }
 
-function hintOf(exit: CliFailure['exit'], options: CommonOptions, stoppedHint?: string): string | undefined {
+function hintOf(exit: CliFailure['exit'], options: CommonOptions): string | undefined {
   if (exit !== 'unavailable' && exit !== 'timeout') return undefined;
   const restart = isMakeQuorum(options) ? ', and `make quorum` starts them again' : '';
-  const stopped = stoppedHint ?? `some nodes may have stopped: \`odradek cluster health\` lists them${restart}`;
+  const stopped = options.stoppedHint ?? `some nodes may have stopped: \`odradek cluster health\` lists them${restart}`;
   if (exit === 'unavailable') return stopped;
   // A command that runs until ctrl-C has no timeout that the user could increase.
   const wait =
@@ -162,11 +160,7 @@ const unknownOutcomeHint = 'the change may have taken effect: check the cluster 
  * Converts an error of the client library to a message and a hint. `options.timeoutMs` is the timeout of the failed
  * command. If this timeout has expired, the hint recommends a longer timeout.
  */
-export function failureOf(
-  { code, message, facts, mayHaveHappened }: OdradekError,
-  options: CommonOptions,
-  stoppedHint?: string,
-): CliFailure {
+export function failureOf({ code, message, facts, mayHaveHappened }: OdradekError, options: CommonOptions): CliFailure {
   // `facts.option` is the name of an option of the client library. The message omits this name, because users of the
   // command do not know the library's options.
   const { option: _option, ...shownFacts } = facts;
@@ -182,7 +176,7 @@ export function failureOf(
       hint: `${wrongNodeHint};\nor this port may be for connections between nodes: use the API port of the node, such as 7091`,
     };
   const exit = exitOf(code);
-  const next = code === 'unreadable-reply' ? wrongNodeHint : hintOf(exit, options, stoppedHint);
+  const next = code === 'unreadable-reply' ? wrongNodeHint : hintOf(exit, options);
   const hint = [mayHaveHappened ? unknownOutcomeHint : undefined, next]
     .filter((each) => each !== undefined)
     .join(';\n');

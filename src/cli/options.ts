@@ -35,6 +35,8 @@ export interface CommonOptions extends OutputOptions {
    * `findLocalCluster` searches for a cluster there.
    */
   readonly isClusterNamed?: boolean;
+  /** Replaces the hint that recommends `odradek cluster health` if the cluster is unavailable. */
+  readonly stoppedHint?: string;
 }
 
 export interface WrittenOptions {

@@ -52,9 +52,10 @@ const stoppedHint =
  * test the exit code.
  */
 export async function clusterHealth(context: CommandContext, options?: WatchOptions): Promise<void> {
+  const withHint = { ...context, options: { ...context.options, stoppedHint } };
   let criticalCount = 0;
   await repeatOutput(context, options, async () => {
-    const { findings, revision } = await callCluster(context, ({ cluster }) => cluster.healthReport(), { stoppedHint });
+    const { findings, revision } = await callCluster(withHint, ({ cluster }) => cluster.healthReport());
     const severity = findings[0]?.severity;
     criticalCount = findings.filter((finding) => finding.severity === 'critical').length;
     return {
