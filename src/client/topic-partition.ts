@@ -2,7 +2,7 @@
  * Types that identify a partition or a position in it. This file also checks the offsets and timestamps that a program
  * passes to the client.
  */
-import { parseOffset, type Offset } from '../base/positions.ts';
+import { parseOffset, type LeaderEpoch, type Offset } from '../base/positions.ts';
 import type { OffsetSpec, PartitionRef } from '../wire/api/log-values.ts';
 import { OdradekError } from './errors.ts';
 
@@ -22,9 +22,11 @@ export interface TopicPartition extends PartitionRef {
 
 /**
  * Position at which a consumer starts to read. Unless the position is already an offset, the client asks the leader for
- * the offset.
+ * the offset. `leaderEpoch` is the epoch of the record before `offset`, if that epoch is known (R4).
  */
-export type ReadFrom = { readonly type: 'offset'; readonly offset: Offset } | OffsetSpec;
+export type ReadFrom =
+  | { readonly type: 'offset'; readonly offset: Offset; readonly leaderEpoch?: LeaderEpoch | undefined }
+  | OffsetSpec;
 
 export function checkOffset(value: number): Offset {
   const offset = parseOffset(value);

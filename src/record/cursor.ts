@@ -59,11 +59,14 @@ export class RecordCursor {
   valueStart = 0;
   valueBytes = nullLength;
   headerCount = 0;
+  /** Leader epoch in the header of the batch. */
+  readonly leaderEpoch: number;
 
   /** The keys and values that the cursor returns are views into `borrowedRecords`. */
   constructor(header: BatchHeader, borrowedRecords: Uint8Array) {
     this.#bytes = borrowedRecords;
     this.#reader = new VarintReader(borrowedRecords);
+    this.leaderEpoch = header.leaderEpoch;
     this.#baseOffset = header.baseOffset;
     this.#lastOffsetDelta = header.lastOffsetDelta;
     this.#baseTimestampMs = header.baseTimestampMs;

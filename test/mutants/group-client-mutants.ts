@@ -57,4 +57,13 @@ export const groupClientMutants: readonly Mutant[] = [
     tests: ['test/client/transaction.test.ts'],
     breaks: /fails while its partition is revoked/,
   },
+  {
+    id: 'GC06',
+    bug: 'a member that starts at a committed offset ignores the committed leader epoch',
+    file: 'src/client/consumer/fetch-state.ts',
+    find: "if (from.type === 'offset') this.#epoch = from.leaderEpoch;",
+    replace: '',
+    tests: ['test/client/consumer/committed-epoch.test.ts'],
+    breaks: /R4: a member that starts at a committed offset/,
+  },
 ];

@@ -2,13 +2,13 @@
  * An assignment decides which partitions a consumer reads, and at which offsets the consumer starts. This file contains
  * the assignment of a consumer without a group. The file group.ts contains the assignment of a consumer in a group.
  */
-import { offset } from '../../base/positions.ts';
+import { offset, type LeaderEpoch } from '../../base/positions.ts';
 import type { CommitOffsetsRequest } from '../../wire/api/group-members.ts';
 import type { KnownTopic } from '../cluster-view.ts';
 import type { ClientContext } from '../context.ts';
 import type { Deadline } from '../deadline.ts';
 import { OdradekError } from '../errors.ts';
-import { partitionKey, readFrom, type Position, type ReadFrom, type TopicPartition } from '../topic-partition.ts';
+import { partitionKey, readFrom, type ReadFrom, type TopicPartition } from '../topic-partition.ts';
 import { asTopic, type TypedTopic } from '../topic.ts';
 import type { ConsumerSettings } from './options.ts';
 
@@ -27,6 +27,8 @@ export interface AssignmentChange {
 
 export interface PartitionOffset extends TopicPartition {
   readonly offset: number;
+  /** Leader epoch of the record before `offset`; undefined if the consumer does not know that epoch. */
+  readonly leaderEpoch: LeaderEpoch | undefined;
 }
 
 export interface Assignment {
@@ -35,7 +37,7 @@ export interface Assignment {
    * called for each change of the assignment.
    */
   start(onChange: (change: AssignmentChange) => void, time: Deadline): Promise<void>;
-  commit(positions: readonly Position[], time: Deadline): Promise<void>;
+  commit(offsets: readonly PartitionOffset[], time: Deadline): Promise<void>;
   /** Returns the request that commits the offsets in a transaction. */
   commitRequest(offsets: readonly PartitionOffset[]): CommitOffsetsRequest;
   onCommitted(offsets: readonly PartitionOffset[]): void;

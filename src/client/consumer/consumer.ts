@@ -119,8 +119,13 @@ class UnfinishedRecords {
   }
 }
 
-/** The first and the last offset of a list of records, for each partition in the list. */
-type OffsetRanges = ReadonlyMap<PartitionFetcher, { readonly first: number; readonly last: number }>;
+/** The first offset and the last record of one partition in a list of records. */
+interface RecordRange {
+  readonly first: number;
+  readonly last: ConsumedRecord;
+}
+
+type RecordRanges = ReadonlyMap<PartitionFetcher, RecordRange>;
 
 /** Offsets that a transaction commits in the group of the consumer. */
 export interface OffsetsInTransaction {
@@ -268,20 +273,23 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
    */
   async positions(options: CallOptions = {}): Promise<readonly Position[]> {
     await this.#start(options);
-    return this.#positionsNow();
+    return this.#fetcher.partitions.flatMap(({ place: { topic, partition }, position }) =>
+      position === undefined ? [] : [{ topic, partition, offset: position }],
+    );
   }
 
   /** Commits `positions()` in the consumer group. A consumer also commits automatically every few seconds. */
   async commit({ through, ...options }: CommitOptions = {}): Promise<void> {
     await this.#start(options);
-    const positions = through === undefined ? this.#positionsNow() : this.#finishThrough([through].flat());
-    await this.#assignment.commit(positions, new Deadline(this.#client.clock, options, 'commit the offsets'));
+    const offsets =
+      through === undefined
+        ? this.#fetcher.partitions.flatMap(({ offsetToCommit }) => offsetToCommit ?? [])
+        : this.#finishThrough([through].flat());
+    await this.#assignment.commit(offsets, new Deadline(this.#client.clock, options, 'commit the offsets'));
   }
 
   /** Returns the offsets that `client.transaction` must commit after the program has processed the given records. */
   offsetsAfter(records: readonly ConsumedRecord[]): OffsetsInTransaction {
-    const offsetsOf = (ranges: OffsetRanges): readonly PartitionOffset[] =>
-      Array.from(ranges, ([{ place }, { last }]) => ({ ...place, offset: last + 1 }));
     const ignoreLost = (): void => {};
     return {
       request: () => {
@@ -293,7 +301,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
       onCommitted: () => {
         const ranges = this.#rangesOf(records, ignoreLost);
         this.#assignment.onCommitted(offsetsOf(ranges));
-        for (const [partition, { last }] of ranges) partition.finishThrough(last);
+        for (const [partition, { last }] of ranges) partition.finishThrough(last.offset);
       },
       onFailed: (settled) => {
         const partitions = this.#rangesOf(records, ignoreLost).keys();
@@ -453,22 +461,14 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
     if (end !== undefined) throw end;
   }
 
-  #positionsNow(): readonly Position[] {
-    return this.#fetcher.partitions.flatMap(({ place: { topic, partition }, position }) =>
-      position === undefined ? [] : [{ topic, partition, offset: position }],
-    );
+  #finishThrough(records: readonly ConsumedRecord[]): readonly PartitionOffset[] {
+    const ranges = this.#rangesOf(records);
+    for (const [partition, { last }] of ranges) partition.finishThrough(last.offset);
+    return offsetsOf(ranges);
   }
 
-  #finishThrough(records: readonly ConsumedRecord[]): readonly Position[] {
-    return Array.from(this.#rangesOf(records), ([partition, { last }]) => {
-      partition.finishThrough(last);
-      const { topic, partition: number } = partition.place;
-      return { topic, partition: number, offset: last + 1 };
-    });
-  }
-
-  #rangesOf(records: readonly ConsumedRecord[], onLost: (record: ConsumedRecord) => void = refuseLost): OffsetRanges {
-    const ranges = new Map<PartitionFetcher, { readonly first: number; readonly last: number }>();
+  #rangesOf(records: readonly ConsumedRecord[], onLost: (record: ConsumedRecord) => void = refuseLost): RecordRanges {
+    const ranges = new Map<PartitionFetcher, RecordRange>();
     const { partitions } = this.#fetcher;
     let latest: PartitionFetcher | undefined;
     for (const record of records) {
@@ -479,8 +479,8 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
         continue;
       }
       const { offset } = record;
-      const { first, last } = ranges.get(latest) ?? { first: offset, last: offset };
-      ranges.set(latest, { first: Math.min(first, offset), last: Math.max(last, offset) });
+      const { first, last } = ranges.get(latest) ?? { first: offset, last: record };
+      ranges.set(latest, { first: Math.min(first, offset), last: offset > last.offset ? record : last });
     }
     return ranges;
   }
@@ -495,6 +495,15 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
       throw new OdradekError({ code: 'invalid-request', message });
     });
   }
+}
+
+/** Takes each epoch from the record, because the log may have a different record at that offset by now (R4). */
+function offsetsOf(ranges: RecordRanges): readonly PartitionOffset[] {
+  return Array.from(ranges, ([{ place }, { last }]) => ({
+    ...place,
+    offset: last.offset + 1,
+    leaderEpoch: last.leaderEpoch,
+  }));
 }
 
 function refuseLost({ topic, partition, offset }: ConsumedRecord): never {

@@ -136,6 +136,7 @@ export class PartitionFetchState {
   #pendingQuery: { readonly number: number; readonly leaderEpoch: LeaderEpoch | undefined } | undefined;
   /** Number of the latest subscription or query. An event with a lower number is outdated, and the core ignores it. */
   #lastNumber = 0;
+  /** Leader epoch of the last received batch. Before the first batch, this is the committed leader epoch. */
   #epoch: LeaderEpoch | undefined;
   /** The latest leader epoch in which the core has checked the leader's log for lost records (R4). */
   #checkedEpoch: LeaderEpoch | undefined;
@@ -150,6 +151,7 @@ export class PartitionFetchState {
 
   constructor(from: ReadFrom, rules: FetchRules) {
     this.#from = from;
+    if (from.type === 'offset') this.#epoch = from.leaderEpoch;
     this.#rules = rules;
   }
 

@@ -14,7 +14,7 @@ import { errorOfPartition, OdradekError } from '../errors.ts';
 import { findEpochEnd, findOffset } from '../leader-calls.ts';
 import { partitionKey, type PartitionName, type ReadFrom, type TopicPartition } from '../topic-partition.ts';
 import type { TypedTopic } from '../topic.ts';
-import type { AssignedPartition, AssignmentChange } from './assignment.ts';
+import type { AssignedPartition, AssignmentChange, PartitionOffset } from './assignment.ts';
 import {
   PartitionFetchState,
   type FetchFailure,
@@ -26,6 +26,7 @@ import {
   type MissingRecords,
 } from './fetch-state.ts';
 import type { ConsumerSettings } from './options.ts';
+import { ReceivedEpochs, type EpochRange } from './received-epochs.ts';
 import { bufferBytes, RecordBuffer, UnfinishedOffsets } from './record-buffer.ts';
 import { BatchSource, ConsumedRecord } from './record.ts';
 import { FetchStream } from './stream.ts';
@@ -314,6 +315,7 @@ export class PartitionFetcher {
   readonly #decodesEarly: boolean;
   readonly #fetchState: PartitionFetchState;
   readonly #buffer: RecordBuffer;
+  readonly #epochs = new ReceivedEpochs();
   /**
    * Records that `run` has left unfinished, in offset order. The program gets them again, before the records in the
    * buffer.
@@ -342,7 +344,10 @@ export class PartitionFetcher {
     this.#decodesEarly = topic.key.accepts !== 'anything' || topic.value.accepts !== 'anything';
     this.#fetchState = new PartitionFetchState(from, fetcher.fetchRules);
     this.#buffer = new RecordBuffer((bytes) => this.step({ type: 'consumed', bytes }));
-    if (from.type === 'offset') this.#restartAt(from.offset);
+    if (from.type !== 'offset') return;
+    this.#restartAt(from.offset);
+    if (from.leaderEpoch !== undefined)
+      this.#epochs.add({ epoch: from.leaderEpoch, from: from.offset - 1, to: from.offset });
   }
 
   /**
@@ -353,6 +358,13 @@ export class PartitionFetcher {
     if (!this.#hasStartOffset) return this.unfinished.lowest;
     const next = this.#returned[0]?.offset ?? this.#buffer.next;
     return Math.max(Math.min(this.unfinished.lowest ?? next, next), this.#finishedTo);
+  }
+
+  /** The position with its leader epoch. It is undefined until the consumer knows where to start reading. */
+  get offsetToCommit(): PartitionOffset | undefined {
+    const { place, position } = this;
+    if (position === undefined) return undefined;
+    return { ...place, offset: position, leaderEpoch: this.#epochs.epochBefore(position) };
   }
 
   /** Marks all records up to the offset `last` as finished, even if the program is still processing some of them. */
@@ -415,6 +427,7 @@ export class PartitionFetcher {
     this.unfinished.clear();
     this.#returned = [];
     this.#finishedTo = 0;
+    this.#epochs.truncateTo(0);
     this.#failure = undefined;
     this.#hasStartOffset = false;
     this.step({ type: 'seek', to });
@@ -599,13 +612,16 @@ export class PartitionFetcher {
       return;
     }
     const { ownedBatches: ownedBytes, next, aborted, nearest } = result;
-    const epoch = lastEpochOf(ownedBytes);
+    const ranges = epochRangesOf(ownedBytes, from);
+    const epoch = ranges.at(-1)?.epoch;
     if (epoch === undefined || next <= from) {
       this.#unsubscribe();
       const message = `cannot decode the batches that were fetched from partition ${this.place.partition} of ${this.place.topic}`;
       const error = new OdradekError({ code: 'unreadable-reply', message, facts: { ...this.place } });
       return this.step({ type: 'ended', subscription, error });
     }
+    this.#epochs.dropBefore(this.position ?? 0);
+    for (const range of ranges) this.#epochs.add(range);
     const batches = { ownedBytes, next, aborted };
     this.#buffer.push(batches);
     const received = { bytes: bufferBytes(batches), next, epoch, nearEndpoint: nearest?.endpoint };
@@ -647,7 +663,11 @@ export class PartitionFetcher {
 
   #restartAt(at: Offset | undefined): void {
     this.#hasStartOffset = at !== undefined;
-    this.#buffer.restartAt(at ?? offset(0));
+    const next = at ?? offset(0);
+    // After an unclean election, new records reuse the offsets from `next` on. The program has not finished them.
+    this.#finishedTo = Math.min(this.#finishedTo, next);
+    this.#epochs.truncateTo(next);
+    this.#buffer.restartAt(next);
     if (this.#hasStartOffset) this.#fetcher.onReadable(this);
   }
 
@@ -713,16 +733,20 @@ function undecodable({ topic, partition }: PartitionName, range: UndecodableRang
   });
 }
 
-/** Returns the leader epoch of the last batch, or undefined if the bytes are not complete batches. */
-function lastEpochOf(borrowedBytes: Uint8Array): LeaderEpoch | undefined {
-  let epoch: number | undefined;
+/**
+ * Returns the offset range of each batch, without the offsets before `start`. The result is empty if the bytes are not
+ * complete batches.
+ */
+function epochRangesOf(borrowedBytes: Uint8Array, start: Offset): readonly EpochRange[] {
+  const ranges: EpochRange[] = [];
   for (let at = 0; at < borrowedBytes.length;) {
     const header = frameBatch(borrowedBytes, at, batchBytesMax);
-    if (!header.ok || header.value.leaderEpoch < 0) return undefined;
-    epoch = header.value.leaderEpoch;
-    at += header.value.sizeBytes;
+    if (!header.ok || header.value.leaderEpoch < 0) return [];
+    const { leaderEpoch, baseOffset, nextOffset, sizeBytes } = header.value;
+    ranges.push({ epoch: leaderEpoch as LeaderEpoch, from: Math.max(baseOffset, start), to: nextOffset });
+    at += sizeBytes;
   }
-  return epoch as LeaderEpoch | undefined;
+  return ranges;
 }
 
 function asError(problem: unknown): OdradekError {

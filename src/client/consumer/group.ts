@@ -23,7 +23,7 @@ import type { NodeCall } from '../cluster-calls.ts';
 import type { ClientContext } from '../context.ts';
 import { Deadline, retryDelayMs, type CallOptions } from '../deadline.ts';
 import { errorOfPartition, OdradekError } from '../errors.ts';
-import { partitionKey, readFrom, type PartitionName, type Position, type TopicPartition } from '../topic-partition.ts';
+import { partitionKey, readFrom, type PartitionName, type TopicPartition } from '../topic-partition.ts';
 import { asTopic } from '../topic.ts';
 import {
   findTopicOrWarn,
@@ -95,7 +95,7 @@ class CoordinatorClient {
     return {
       group: this.#group,
       member: { memberId: this.#memberId, epoch, number },
-      offsets: offsets.map((one) => ({ ...one, offset: offset(one.offset), leaderEpoch: undefined, note: '' })),
+      offsets: offsets.map((one) => ({ ...one, offset: offset(one.offset), note: '' })),
     };
   }
 
@@ -261,7 +261,7 @@ export class GroupAssignment implements Assignment {
   readonly #fetcher: Fetcher;
   readonly #coordinator: CoordinatorClient;
   readonly #membership: GroupMembership;
-  readonly #committed = new Map<string, number>();
+  readonly #committed = new Map<string, Pick<PartitionOffset, 'offset' | 'leaderEpoch'>>();
   /**
    * The partition count of each topic when the consumer started. If a partition is added later, the consumer reads this
    * partition from its first record.
@@ -303,12 +303,7 @@ export class GroupAssignment implements Assignment {
     this.#checkEventLoop(this.#clock.monotonicMs());
   }
 
-  async commit(positions: readonly Position[], time: Deadline): Promise<void> {
-    const offsets = positions.flatMap(({ topic, partition, offset: at }) => {
-      const { place } =
-        this.#fetcher.partitions.find((each) => each.place.topic === topic && each.place.partition === partition) ?? {};
-      return place === undefined ? [] : [{ ...place, offset: at }];
-    });
+  async commit(offsets: readonly PartitionOffset[], time: Deadline): Promise<void> {
     const problem = await this.#commit(offsets, time.remainingOptions);
     if (problem !== undefined) throw problem;
   }
@@ -318,7 +313,7 @@ export class GroupAssignment implements Assignment {
   }
 
   onCommitted(offsets: readonly PartitionOffset[]): void {
-    for (const each of offsets) this.#committed.set(partitionKey(each), each.offset);
+    for (const each of offsets) this.#committed.set(partitionKey(each), each);
   }
 
   restart(places: readonly TopicPartition[], settled: Promise<void>): void {
@@ -449,7 +444,7 @@ export class GroupAssignment implements Assignment {
 
   async #assign(places: readonly TopicPartition[]): Promise<void> {
     const offsets = await this.#committedOffsets();
-    const committed = new Map(offsets.map((one) => [partitionKey(one), one.offset]));
+    const committed = new Map(offsets.map((one) => [partitionKey(one), one]));
     const unstable = new Set(offsets.filter(({ isUnstable }) => isUnstable).map(partitionKey));
     // While the client was fetching the offsets, the group may have revoked some of these partitions. The consumer must
     // not read the revoked partitions.
@@ -485,12 +480,13 @@ export class GroupAssignment implements Assignment {
     }
   }
 
-  #startOf(place: TopicPartition, committed: ReadonlyMap<string, number>): AssignedPartition {
+  #startOf(place: TopicPartition, committed: ReadonlyMap<string, groupApi.CommittedOffsetResult>): AssignedPartition {
     const topic = this.#settings.topics.map(asTopic).find(({ name }) => name === place.topic) ?? asTopic(place.topic);
     const known = committed.get(partitionKey(place));
     if (known !== undefined) {
       this.#committed.set(partitionKey(place), known);
-      return { place, topic, from: { type: 'offset', offset: offset(known) }, isOfGroup: true };
+      const from = { type: 'offset', offset: known.offset, leaderEpoch: known.leaderEpoch } as const;
+      return { place, topic, from, isOfGroup: true };
     }
     const isNew = place.partition >= (this.#partitionsAtStart.get(place.topicId) ?? 0);
     return { place, topic, from: readFrom(isNew ? 'earliest' : this.#settings.from), isOfGroup: true };
@@ -545,11 +541,13 @@ export class GroupAssignment implements Assignment {
   /** Returns the positions that are not committed yet. Without `places`, the method checks all partitions. */
   #uncommitted(places?: readonly TopicPartition[]): readonly PartitionOffset[] {
     const keys = places?.map(partitionKey);
-    return this.#fetcher.partitions.flatMap(({ place, position }) => {
+    return this.#fetcher.partitions.flatMap(({ place, offsetToCommit: current }) => {
       const key = partitionKey(place);
-      const isIncluded = keys?.includes(key) ?? true;
-      const hasChanged = position !== undefined && position !== this.#committed.get(key);
-      return isIncluded && hasChanged ? [{ ...place, offset: position }] : [];
+      if (current === undefined || keys?.includes(key) === false) return [];
+      const committed = this.#committed.get(key);
+      // After an unclean election, the consumer can reach the committed offset again, with records of a new epoch.
+      const hasNewEpoch = current.leaderEpoch !== undefined && current.leaderEpoch !== committed?.leaderEpoch;
+      return current.offset !== committed?.offset || hasNewEpoch ? [current] : [];
     });
   }
 
@@ -561,7 +559,7 @@ export class GroupAssignment implements Assignment {
     results.forEach((result, at) => {
       const sent = offsets[at];
       assert(sent !== undefined, 'a commit must have a result for each of its offsets', { results: results.length });
-      if (result.problem === undefined) this.#committed.set(partitionKey(sent), sent.offset);
+      if (result.problem === undefined) this.#committed.set(partitionKey(sent), sent);
       else problem = errorOfPartition(result.problem, sent);
     });
     return problem;

@@ -2,6 +2,7 @@
  * A record that a consumer returns to the program. A record refers to the bytes of its batch, and decodes a field when
  * the program reads the field. A batch therefore stays in memory as long as the program keeps one of its records.
  */
+import type { LeaderEpoch } from '../../base/positions.ts';
 import { fieldAt, headersAt, type RecordCursor } from '../../record/cursor.ts';
 import type { TopicPartition } from '../topic-partition.ts';
 import { consumedMark, type Serde, type TypedTopic } from '../topic.ts';
@@ -66,6 +67,12 @@ export class ConsumedRecord<Key = unknown, Value = unknown> {
    */
   get timestampMs(): number {
     return this.#source.cursor.timestampMsAt(this.#startAt);
+  }
+
+  /** Epoch of the partition leader that wrote the record. */
+  get leaderEpoch(): LeaderEpoch {
+    // The fetcher has rejected batches with a negative epoch.
+    return this.#source.cursor.leaderEpoch as LeaderEpoch;
   }
 
   /**

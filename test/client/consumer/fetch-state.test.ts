@@ -156,6 +156,19 @@ test('R4: a consumer detects an unclean election by its epoch, and fetches unrea
   expect(reader.step({ type: 'retry' })).toEqual(['subscribe from 20 at b5:7091']);
 });
 
+test('R4: a committed epoch that is older than all records of the log is not reported as a loss', () => {
+  const reader = new Reader({ type: 'offset', offset: offset(10), leaderEpoch: leaderEpoch(3) });
+  expect(reader.onLeader(5)).toEqual(['query epoch-end']);
+  expect(reader.answered({ type: 'epoch-end', end: undefined })).toEqual(['subscribe from 10 at b5:7091']);
+});
+
+test('R4: a committed epoch above the known leader epoch is checked when the consumer finds a later leader', () => {
+  const reader = new Reader({ type: 'offset', offset: offset(10), leaderEpoch: leaderEpoch(3) });
+  expect(reader.onLeader(2)).toEqual(['subscribe from 10 at b2:7091']);
+  expect(reader.onLeader(4)).toEqual(['unsubscribe', 'query epoch-end']);
+  expect(reader.answered({ type: 'epoch-end', end: offset(7) })).toEqual(['restart at 7', 'fail missing']);
+});
+
 test('R5: a partition without a leader fails once after its timeout, and is retried when the program reads again', () => {
   const reader = new Reader();
   expect(reader.step({ type: 'leader', leader: undefined })).toEqual([]);
