@@ -90,9 +90,14 @@ class UnfinishedRecords {
     const record = this.#fetcher.take();
     if (record === undefined) return undefined;
     const partition = this.#fetcher.latest;
-    if (partition === this.#partition || this.#others.has(partition)) return record;
+    const lowest = partition === this.#partition ? this.#offset : this.#others.get(partition);
+    if (lowest !== undefined) {
+      if (lowest <= record.offset) return record;
+      // After an unclean election, a batch can continue below the offset of its first record.
+      partition.unfinished.finish(lowest);
+    }
     partition.unfinished.add(record.offset);
-    if (this.#partition === undefined) {
+    if (this.#partition === undefined || this.#partition === partition) {
       this.#partition = partition;
       this.#offset = record.offset;
     } else this.#others.set(partition, record.offset);
@@ -301,7 +306,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
       onCommitted: () => {
         const ranges = this.#rangesOf(records, ignoreLost);
         this.#assignment.onCommitted(offsetsOf(ranges));
-        for (const [partition, { last }] of ranges) partition.finishThrough(last.offset);
+        for (const [partition, { last }] of ranges) partition.finishThrough(last);
       },
       onFailed: (settled) => {
         const partitions = this.#rangesOf(records, ignoreLost).keys();
@@ -463,7 +468,7 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
 
   #finishThrough(records: readonly ConsumedRecord[]): readonly PartitionOffset[] {
     const ranges = this.#rangesOf(records);
-    for (const [partition, { last }] of ranges) partition.finishThrough(last.offset);
+    for (const [partition, { last }] of ranges) partition.finishThrough(last);
     return offsetsOf(ranges);
   }
 

@@ -367,9 +367,13 @@ export class PartitionFetcher {
     return { ...place, offset: position, leaderEpoch: this.#epochs.epochBefore(position) };
   }
 
-  /** Marks all records up to the offset `last` as finished, even if the program is still processing some of them. */
-  finishThrough(last: number): void {
-    this.#finishedTo = Math.max(this.#finishedTo, last + 1);
+  /**
+   * Marks all records up to `last` as finished, even if the program is still processing some of them. If `last` was
+   * lost, the new records at the lost offsets stay unfinished (R4).
+   */
+  finishThrough(last: ConsumedRecord): void {
+    const end = Math.min(last.offset + 1, this.#epochs.endOf(last.leaderEpoch));
+    this.#finishedTo = Math.max(this.#finishedTo, end);
   }
 
   /** Returns true if the partition has unfinished records, and all of them are at the offset `first` or later. */
@@ -472,12 +476,13 @@ export class PartitionFetcher {
 
   /**
    * Puts unfinished records back into the buffer, so that the program reads them again. The method ignores records that
-   * the program had read before it called `seek`.
+   * the program had read before it called `seek`, and lost records.
    */
   returnRecords(records: readonly ConsumedRecord[]): void {
     const unfinished = records.filter(({ offset: at }) => this.unfinished.has(at));
     for (const { offset: at } of unfinished) this.unfinished.finish(at);
-    this.#returned = [...this.#returned, ...unfinished].sort((left, right) => left.offset - right.offset);
+    const kept = unfinished.filter((record) => record.offset < this.#epochs.endOf(record.leaderEpoch));
+    this.#returned = [...this.#returned, ...kept].sort((left, right) => left.offset - right.offset);
     if (!this.#stopping.signal.aborted) this.#fetcher.onReadable(this);
   }
 
@@ -666,6 +671,7 @@ export class PartitionFetcher {
     const next = at ?? offset(0);
     // After an unclean election, new records reuse the offsets from `next` on. The program has not finished them.
     this.#finishedTo = Math.min(this.#finishedTo, next);
+    this.#returned = this.#returned.filter((record) => record.offset < next);
     this.#epochs.truncateTo(next);
     this.#buffer.restartAt(next);
     if (this.#hasStartOffset) this.#fetcher.onReadable(this);

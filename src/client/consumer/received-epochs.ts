@@ -27,6 +27,13 @@ export class ReceivedEpochs {
     return this.#ranges.find(({ from, to }) => from < position && position <= to)?.epoch;
   }
 
+  /** Returns the offset at which `epoch` ends in the received log. A record of `epoch` at or after it was lost. */
+  endOf(epoch: LeaderEpoch): number {
+    // The search starts at the end, because the first range can have a committed epoch that is too large.
+    const at = this.#ranges.findLastIndex((range) => range.epoch <= epoch);
+    return this.#ranges[at + 1]?.from ?? this.#ranges[at]?.to ?? 0;
+  }
+
   /** Removes the ranges that `epochBefore` does not need for `position` or a later position. */
   dropBefore(position: number): void {
     while ((this.#ranges[0]?.to ?? Infinity) < position) this.#ranges.shift();

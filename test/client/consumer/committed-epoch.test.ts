@@ -61,6 +61,14 @@ test('R4: an offset has no epoch in a gap between two epochs, or after the trunc
   expect(before(5, 9, 10)).toEqual([1, 3, undefined]);
 });
 
+test('R4: a committed epoch that is too large does not mark received records as lost', () => {
+  const epochs = new ReceivedEpochs();
+  epochs.add({ epoch: leaderEpoch(99), from: 9, to: 10 });
+  epochs.add({ epoch: leaderEpoch(2), from: 10, to: 20 });
+  epochs.add({ epoch: leaderEpoch(4), from: 20, to: 30 });
+  expect([2, 3, 4].map((epoch) => epochs.endOf(leaderEpoch(epoch)))).toEqual([20, 20, 30]);
+});
+
 test('R4: each kind of commit contains the leader epoch of the record before the offset', async () => {
   const topic = 'moved';
   await client.admin().topics.create(topic, { partitions: 1, replicationFactor: 1 });
@@ -100,8 +108,11 @@ test('R4: each kind of commit contains the leader epoch of the record before the
   expect(await committed(topic)).toEqual([4, undefined]);
 }, 60_000);
 
-test('R4: a member that starts at a committed offset detects an earlier unclean election', async () => {
-  const topic = 'truncated';
+/**
+ * Creates a topic with three records. The returned function causes an unclean election, and replaces the last two
+ * records with three new records.
+ */
+async function prepareLoss(topic: string): Promise<() => Promise<void>> {
   const configs = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' };
   await client.admin().topics.create(topic, { partitions: 1, replicationFactor: 2, configs });
   await send(topic, 'kept');
@@ -112,14 +123,26 @@ test('R4: a member that starts at a committed offset detects an earlier unclean 
   follower.kill();
   await expect.poll(async () => (await partitionOf(topic)).inSync, patiently).toEqual([leaderId]);
   await send(topic, 'lost 1', 'lost 2');
+  return async () => {
+    leader.kill();
+    await follower.start();
+    await expect.poll(async () => (await partitionOf(topic)).leader, patiently).toBe(follower.nodeId);
+    await leader.start();
+    await send(topic, 'new 1', 'new 2', 'new 3');
+  };
+}
+
+async function positionOf(consumer: Consumer): Promise<number | undefined> {
+  return (await consumer.positions())[0]?.offset;
+}
+
+test('R4: a member that starts at a committed offset detects an earlier unclean election', async () => {
+  const topic = 'truncated';
+  const loseRecords = await prepareLoss(topic);
   await using before = client.consumer({ group: topic, topics: [topic] });
   await before.commit({ through: await read(before, 3) });
   await before.close();
-  leader.kill();
-  await follower.start();
-  await expect.poll(async () => (await partitionOf(topic)).leader, patiently).toBe(follower.nodeId);
-  await leader.start();
-  await send(topic, 'new 1', 'new 2', 'new 3');
+  await loseRecords();
 
   await using after = client.consumer({ group: topic, topics: [topic] });
   await expect(read(after, 1)).rejects.toMatchObject({
@@ -130,4 +153,37 @@ test('R4: a member that starts at a committed offset detects an earlier unclean 
   // The position is the committed offset again, but its leader epoch has changed.
   await after.close();
   expect(await committed(topic)).toEqual([3, (await partitionOf(topic)).leaderEpoch]);
+}, 120_000);
+
+test('R4: lost records do not move the position past the new records at their offsets', async () => {
+  const topic = 'replaced';
+  const loseRecords = await prepareLoss(topic);
+  let losses = 0;
+  const options = { topics: [topic], onMissing: () => void (losses += 1) };
+  const startingAt = (offset: number) => client.consumer({ ...options, positions: [{ topic, partition: 0, offset }] });
+  const fail = (): never => {
+    throw new Error('the handler fails');
+  };
+
+  await using committing = client.consumer(options);
+  const { value: held = [] } = await committing.batches({ recordsMax: 3, waitMs: 20_000 }).next();
+  await using returnedBefore = startingAt(2);
+  await expect(returnedBefore.run(fail)).rejects.toThrow('the handler fails');
+  // The two lost records arrive together. After the first read, the record at offset 2 is in the buffer.
+  await using returnedAfter = startingAt(1);
+  await read(returnedAfter, 1);
+  let release = (): void => {};
+  const running = returnedAfter.run(() => new Promise<void>((resolve) => (release = resolve)).then(fail));
+  await using batching = startingAt(1);
+  await read(batching, 1);
+  const batch = batching.batches({ recordsMax: 4, waitMs: 100_000 }).next();
+
+  await loseRecords();
+  await expect.poll(() => losses, patiently).toBe(4);
+  committing.offsetsAfter(held).onCommitted();
+  release();
+  await expect(running).rejects.toThrow('the handler fails');
+  expect((await batch).value?.map(({ offset }) => offset)).toEqual([2, 1, 2, 3]);
+  const positions = await Promise.all([committing, returnedBefore, returnedAfter, batching].map(positionOf));
+  expect(positions).toEqual([1, 1, 1, 1]);
 }, 120_000);
