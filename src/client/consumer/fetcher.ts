@@ -382,6 +382,11 @@ export class PartitionFetcher {
     return lowest !== undefined && (first <= lowest || this.#finishedTo > lowest);
   }
 
+  get hasUnreportedLoss(): boolean {
+    const error = this.#failure?.error;
+    return error instanceof OdradekError && error.facts['reason'] === 'lost';
+  }
+
   get wakeAtMs(): number {
     return this.#fetchState.wakeAtMs;
   }

@@ -541,10 +541,12 @@ export class GroupAssignment implements Assignment {
   /** Returns the positions that are not committed yet. Without `places`, the method checks all partitions. */
   #uncommitted(places?: readonly TopicPartition[]): readonly PartitionOffset[] {
     const keys = places?.map(partitionKey);
-    return this.#fetcher.partitions.flatMap(({ place, offsetToCommit: current }) => {
+    return this.#fetcher.partitions.flatMap(({ place, offsetToCommit: current, hasUnreportedLoss }) => {
       const key = partitionKey(place);
       if (current === undefined || keys?.includes(key) === false) return [];
       const committed = this.#committed.get(key);
+      // The old commit stays until the program gets the error. Otherwise the next member could not report the loss.
+      if (hasUnreportedLoss && current.offset < (committed?.offset ?? 0)) return [];
       // After an unclean election, the consumer can reach the committed offset again, with records of a new epoch.
       const hasNewEpoch = current.leaderEpoch !== undefined && current.leaderEpoch !== committed?.leaderEpoch;
       return current.offset !== committed?.offset || hasNewEpoch ? [current] : [];

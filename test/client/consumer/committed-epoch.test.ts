@@ -144,6 +144,12 @@ test('R4: a member that starts at a committed offset detects an earlier unclean 
   await before.close();
   await loseRecords();
 
+  // A member that closes before it has reported the loss leaves the report to the next member.
+  await using silent = client.consumer({ group: topic, topics: [topic] });
+  await expect.poll(() => positionOf(silent), patiently).toBe(1);
+  await silent.close();
+  expect((await committed(topic))[0]).toBe(3);
+
   await using after = client.consumer({ group: topic, topics: [topic] });
   await expect(read(after, 1)).rejects.toMatchObject({
     code: 'records-missing',
