@@ -71,6 +71,7 @@ export type FetchStateEffect =
   /** No broker has served the partition for `outageReportMs`. The core tries again until `outageMsMax` has passed. */
   | { readonly type: 'report-outage'; readonly error: OdradekError | undefined }
   | { readonly type: 'report-recovery' }
+  | { readonly type: 'refresh-metadata' }
   /** The program gets the error after the buffered records. */
   | { readonly type: 'fail'; readonly failure: FetchFailure };
 
@@ -125,6 +126,11 @@ interface Outage {
 const servedMsMin = 1_000;
 /** How long the consumer reads from the leader after a nearby replica has failed. */
 const nearestRetryMs = 30_000;
+/**
+ * How long the consumer waits for a leader with at least the committed epoch. The wait needs a limit, because a Kafka
+ * client can commit an epoch that no leader has.
+ */
+const epochWaitMsMax = 5_000;
 
 const noOutage = { attempts: 0, error: undefined, isReported: false } as const;
 
@@ -140,6 +146,8 @@ export class PartitionFetchState {
   #epoch: LeaderEpoch | undefined;
   /** The latest leader epoch in which the core has checked the leader's log for lost records (R4). */
   #checkedEpoch: LeaderEpoch | undefined;
+  /** End of the wait for the committed epoch. It is undefined before the wait, and 0 after the wait. */
+  #epochWaitEndMs: number | undefined;
   #bufferedBytes = 0;
   #isFull = false;
   #isPaused = false;
@@ -161,12 +169,15 @@ export class PartitionFetchState {
 
   /** Time at which the core needs the next `tick` event; Infinity if the core needs no `tick` event. */
   get wakeAtMs(): number {
-    if (this.#outage === undefined || !this.#needsMore) return Infinity;
+    if (!this.#needsMore) return Infinity;
+    const mayRetry = this.#leader !== undefined && this.#pendingQuery === undefined;
+    const waitEndMs = this.#epochWaitEndMs ?? 0;
+    if (this.#outage === undefined) return mayRetry && waitEndMs > 0 ? waitEndMs : Infinity;
     const { sinceMs, retryAtMs, isReported } = this.#outage;
     if (this.#subscription !== undefined) return isReported ? this.#subscription.sinceMs + servedMsMin : Infinity;
     const nextReportMs = isReported ? Infinity : sinceMs + outageReportMs;
-    const mayRetry = this.#leader !== undefined && this.#pendingQuery === undefined;
-    return Math.min(sinceMs + this.#rules.outageMsMax, nextReportMs, mayRetry ? retryAtMs : Infinity);
+    const nextRetryMs = mayRetry ? Math.max(retryAtMs, waitEndMs) : Infinity;
+    return Math.min(sinceMs + this.#rules.outageMsMax, nextReportMs, nextRetryMs);
   }
 
   step(event: FetchStateEvent, nowMs: number): readonly FetchStateEffect[] {
@@ -247,6 +258,7 @@ export class PartitionFetchState {
     if (leader === undefined || this.#pendingQuery !== undefined) return;
     if (outage !== undefined && nowMs < outage.retryAtMs) return;
     if (this.#from.type !== 'offset') return this.#query({ type: 'place', spec: this.#from });
+    if (this.#waitForEpoch(leader, nowMs)) return;
     // R4: after a leader change, the core asks the new leader where the epoch of the last received batch ends. If the
     // epoch ends before the position of the consumer, an unclean election has removed records.
     const { leaderEpoch } = leader;
@@ -257,6 +269,18 @@ export class PartitionFetchState {
     this.#subscription = { number, leader, nearEndpoint, sinceMs: nowMs };
     const endpoint = nearEndpoint ?? leader.endpoint;
     this.#effects.push({ type: 'subscribe', subscription: number, from: this.#from.offset, leader, endpoint });
+  }
+
+  /**
+   * Returns true while the core waits for a newer leader. R4: a leader below the committed epoch is stale, and its
+   * shorter log would cause a false report of lost records.
+   */
+  #waitForEpoch({ leaderEpoch }: PartitionLeader, nowMs: number): boolean {
+    const isStale = this.#epoch !== undefined && this.#epoch > leaderEpoch;
+    if (isStale && this.#epochWaitEndMs === undefined) this.#effects.push({ type: 'refresh-metadata' });
+    const endMs = this.#epochWaitEndMs ?? nowMs + epochWaitMsMax;
+    this.#epochWaitEndMs = isStale && nowMs < endMs ? endMs : 0;
+    return this.#epochWaitEndMs > 0;
   }
 
   #query(query: LeaderQuery): void {

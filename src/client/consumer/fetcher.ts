@@ -556,6 +556,8 @@ export class PartitionFetcher {
         return this.#reportOutage(effect.error);
       case 'report-recovery':
         return this.#reportRecovery();
+      case 'refresh-metadata':
+        return this.#fetcher.client.metadata.refresh();
       case 'fail':
         return this.#fail(errorOfFailure(effect.failure, this.place));
       default:

@@ -162,9 +162,19 @@ test('R4: a committed epoch that is older than all records of the log is not rep
   expect(reader.answered({ type: 'epoch-end', end: undefined })).toEqual(['subscribe from 10 at b5:7091']);
 });
 
-test('R4: a committed epoch above the known leader epoch is checked when the consumer finds a later leader', () => {
+test('R4: a consumer does not read from a leader whose epoch is below the committed epoch', () => {
   const reader = new Reader({ type: 'offset', offset: offset(10), leaderEpoch: leaderEpoch(3) });
-  expect(reader.onLeader(2)).toEqual(['subscribe from 10 at b2:7091']);
+  expect(reader.onLeader(2)).toEqual(['refresh-metadata']);
+  expect(reader.passed(4_999)).toEqual([]);
+  expect(reader.onLeader(3)).toEqual(['subscribe from 10 at b3:7091']);
+  expect(reader.state.wakeAtMs).toBe(Infinity);
+});
+
+test('R4: a committed epoch that no leader reaches delays reading by 5 s, and is checked with a later leader', () => {
+  const reader = new Reader({ type: 'offset', offset: offset(10), leaderEpoch: leaderEpoch(3) });
+  expect(reader.onLeader(2)).toEqual(['refresh-metadata']);
+  expect(reader.state.wakeAtMs).toBe(reader.nowMs + 5_000);
+  expect(reader.passed(5_000)).toEqual(['subscribe from 10 at b2:7091']);
   expect(reader.onLeader(4)).toEqual(['unsubscribe', 'query epoch-end']);
   expect(reader.answered({ type: 'epoch-end', end: offset(7) })).toEqual(['restart at 7', 'fail missing']);
 });
