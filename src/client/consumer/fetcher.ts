@@ -747,7 +747,7 @@ function undecodable({ topic, partition }: PartitionName, range: UndecodableRang
 }
 
 /**
- * Returns the offset range of each batch, without the offsets before `start`. The result is empty if the bytes are not
+ * Returns the offset range of each epoch, without the offsets before `start`. The result is empty if the bytes are not
  * complete batches.
  */
 function epochRangesOf(borrowedBytes: Uint8Array, start: Offset): readonly EpochRange[] {
@@ -756,7 +756,9 @@ function epochRangesOf(borrowedBytes: Uint8Array, start: Offset): readonly Epoch
     const header = frameBatch(borrowedBytes, at, batchBytesMax);
     if (!header.ok || header.value.leaderEpoch < 0) return [];
     const { leaderEpoch, baseOffset, nextOffset, sizeBytes } = header.value;
-    ranges.push({ epoch: leaderEpoch as LeaderEpoch, from: Math.max(baseOffset, start), to: nextOffset });
+    const last = ranges.at(-1);
+    if (last?.epoch === leaderEpoch) last.to = nextOffset;
+    else ranges.push({ epoch: leaderEpoch as LeaderEpoch, from: Math.max(baseOffset, start), to: nextOffset });
     at += sizeBytes;
   }
   return ranges;

@@ -9,16 +9,17 @@ import type { LeaderEpoch } from '../../base/positions.ts';
 export interface EpochRange {
   readonly epoch: LeaderEpoch;
   readonly from: number;
-  readonly to: number;
+  to: number;
 }
 
 export class ReceivedEpochs {
   /** In offset order. Compaction can leave a gap between two ranges. The epoch of an offset in a gap is unknown. */
   #ranges: EpochRange[] = [];
 
+  /** Takes ownership of `range`. */
   add(range: EpochRange): void {
     const last = this.#ranges.at(-1);
-    if (last?.epoch === range.epoch) this.#ranges[this.#ranges.length - 1] = { ...last, to: range.to };
+    if (last?.epoch === range.epoch) last.to = range.to;
     else this.#ranges.push(range);
   }
 
