@@ -23,6 +23,8 @@ import { getMetadataResponseCodec, getMetadataRequestCodec } from '../../src/wir
 import { produceRequestCodec, produceResponseCodec } from '../../src/wire/api/log.ts';
 import { freePort, freeQuorumPort } from '../e2e/node-process.ts';
 
+/** With `NODE_EXTRA_CA_CERTS`, Node.js reads all root certificates before it runs any program. */
+const spawnOptions = { stdio: 'ignore', env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined } } as const;
 const program = fileURLToPath(new URL('../../dist/bin/main.js', import.meta.url));
 const network = clientNetwork();
 const bootMsMax = 20_000;
@@ -40,7 +42,7 @@ async function boot(folder: string, runMs = 0): Promise<Boot> {
   const settings = [`api.listen=127.0.0.1:${apiPort}`, `peer.listen=127.0.0.1:${peerPort}`];
   const words = ['server', '--data', folder, ...settings.flatMap((setting) => ['--set', setting])];
   const startMs = performance.now();
-  const node = spawn(process.execPath, [program, ...words], { stdio: 'ignore' });
+  const node = spawn(process.execPath, [program, ...words], spawnOptions);
   try {
     await untilConnectable(apiPort, startMs);
     const channel = network.channel(`127.0.0.1:${apiPort}`);
@@ -70,7 +72,7 @@ async function firstRecordMs(runMs = 0): Promise<number> {
   const apiPort = await freeQuorumPort(1);
   const startMs = performance.now();
   const words = ['dev', '--ephemeral', '--port', String(apiPort)];
-  const cluster = spawn(process.execPath, [program, ...words], { stdio: 'ignore' });
+  const cluster = spawn(process.execPath, [program, ...words], spawnOptions);
   try {
     await untilConnectable(apiPort, startMs);
     const channel = network.channel(`127.0.0.1:${apiPort}`);
@@ -138,7 +140,7 @@ async function keepCompiled(): Promise<void> {
 
 async function nothingMs(): Promise<number> {
   const startMs = performance.now();
-  await once(spawn(process.execPath, ['-e', '0'], { stdio: 'ignore' }), 'exit');
+  await once(spawn(process.execPath, ['-e', '0'], spawnOptions), 'exit');
   return performance.now() - startMs;
 }
 
