@@ -75,8 +75,8 @@ function trapFunction(owner: object, name: string, ownerName: string, touch: (wh
 }
 
 /**
- * Replaces `Date`. `new Date(ms)` still works, because it only converts a time. `new Date()` reads the clock, so it
- * throws an error.
+ * Replaces `Date`. `new Date(ms)` still works, because it only converts a time. `new Date()` throws an error,
+ * because simulated code must not read the real clock.
  */
 function trapDate(touch: (what: string) => void): Undo {
   const before = Object.getOwnPropertyDescriptor(globalThis, 'Date');

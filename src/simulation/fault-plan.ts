@@ -60,8 +60,8 @@ export interface FaultPlan {
   readonly machinesToDamage: readonly string[];
   readonly syncMsMean: number;
   /**
-   * `changeSurvives` is the probability that an unsynced change survives a power failure completely. `writeTears` is
-   * the probability that a part of a lost write survives.
+   * `changeSurvives` is the probability that an unsynced change survives a power failure completely. If a write
+   * does not survive completely, `writeTears` is the probability that a part of it survives (a torn write).
    */
   readonly changeSurvives: number;
   readonly writeTears: number;

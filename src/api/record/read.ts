@@ -302,8 +302,8 @@ class RecordStream implements ResponseSender, OpenStream {
   }
 
   /**
-   * Waits until the partition has new records. The method discards the fetched records, so that the wait needs little
-   * memory.
+   * Sends a fetch that waits until the partition has new records. The method discards these records, so that the wait
+   * needs little memory.
    */
   #wait(range: PartitionReadRange): void {
     this.#fetch(range, followWaitMs, 1)

@@ -390,8 +390,8 @@ export class PartitionDelivery<Batch extends ClosedBatch> {
   #sequenceFor(at: number, entry: Entry<Batch>): number {
     if (entry.numbering === this.#numbering && entry.unresolved.size > 0) return entry.baseSequence;
     const before = this.#queue[at - 1];
-    // The sequence numbers continue after the previous batch in the queue. If there is no previous batch, or if that
-    // batch is certainly written, the numbers continue at `#nextSequence`.
+    // The sequence numbers continue after the previous batch in the queue. They continue at `#nextSequence` instead if
+    // there is no previous batch, or if the producer knows that the previous batch was written.
     if (before !== undefined && before.position > this.#lastWrittenPosition) return nextSequenceAfter(before);
     if (this.#nextSequence === undefined) this.#startNewEpoch();
     return this.#nextSequence ?? 0;
