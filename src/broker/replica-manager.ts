@@ -420,7 +420,7 @@ export class ReplicaManager implements PartitionHandles, ReplicaPeerEvents {
 
   /**
    * After a failed write or flush, the contents of the disk are unknown. The broker stops, and examines the log at its
-   * next start.
+   * next start. The exception is a write that failed because the disk is full: the broker then closes only this log.
    */
   #onLogFailed(replica: HostedReplica): void {
     const { key, driver } = replica;

@@ -131,7 +131,7 @@ export class ProducerSequences {
       return { type: 'fenced-producer-epoch', producerEpoch: known.producerEpoch };
     if (facts.producerEpoch > known.producerEpoch)
       return facts.baseSequence === 0 ? next : { type: 'out-of-order-sequence', expected: 0 };
-    return this.#checkEpoch(known, facts);
+    return this.#checkSequence(known, facts);
   }
 
   replay(batch: AssignedBatch): void {
@@ -184,7 +184,7 @@ export class ProducerSequences {
     return oldest;
   }
 
-  #checkEpoch(known: ProducerState, facts: BatchProducer): SequenceCheck {
+  #checkSequence(known: ProducerState, facts: BatchProducer): SequenceCheck {
     const last = known.batches.at(-1);
     assert(last !== undefined, 'a producer in the table must have a batch', () => ({ ...known }));
     const expected = (last.lastSequence + 1) % this.#options.modulus;
