@@ -17,7 +17,7 @@ export interface ApplyOutcomeRequest extends ProducerEpoch {
   readonly transaction: number;
   readonly coordinatorEpoch: LeaderEpoch;
   readonly outcome: TransactionOutcome;
-  /** The value of `start` from the partition's previous response. It is undefined in the first request. */
+  /** Start of the transaction, as reported in the partition's previous response. It is undefined in the first request. */
   readonly start: TransactionStart | undefined;
 }
 

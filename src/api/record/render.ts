@@ -240,8 +240,8 @@ export class RecordPages {
   }
 
   /**
-   * Returns true if the next response needs the records of a compressed batch. In that case, the caller must run `take`
-   * in the decompression limiter.
+   * Returns true if the next response needs the records of a compressed batch. In that case, the caller must wait for
+   * the decompression limiter before it calls `take` on this object.
    */
   get mustDecompress(): boolean {
     if (this.#cursor !== undefined || this.#range.isOver) return false;

@@ -9,9 +9,10 @@
  *   rw a value of the second operation directly follows the last value that the first operation polled
  *   rt the first operation ended before the second operation began
  *
- * Direct `rt` edges would connect almost every pair of operations. To avoid this, the end of each operation is an extra
- * node, called a moment. Each operation has an edge to its own moment, and each moment has an edge to the next moment.
- * Each operation also has an incoming edge from the last moment before its start.
+ * Direct `rt` edges would connect almost every pair of operations. To need fewer edges, the graph has an extra node for
+ * the end time of each operation. Such a node is called a moment. Each operation has an edge to its own moment, and
+ * each moment has an edge to the next moment. Each operation also has an incoming edge from the last moment before its
+ * start.
  */
 import { assert } from '../../base/assert.ts';
 import { quote, type AnomalyReport, type LogAnomalyName } from './anomaly.ts';
