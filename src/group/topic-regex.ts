@@ -54,8 +54,8 @@ interface WorkLimit {
  */
 const subscriptionLimit: WorkLimit = { atStart: 500_000, perCharacter: 1_000 };
 /**
- * A stricter limit for requests such as ListTransactions, which can return an error. Clients may choose the tested
- * names.
+ * A stricter limit for requests such as ListTransactions, which can return an error. The limit does not grow with the
+ * length of the names, because clients can create long names, such as transactional ids.
  */
 export const requestLimit: WorkLimit = { atStart: 500_000, perCharacter: 0 };
 

@@ -33,8 +33,8 @@ export class RealPorts {
   readonly #listeners = new Map<string, { readonly machine: SimulatedProcess; readonly listener: Listener }>();
 
   /**
-   * Returns a network whose listeners also get real ports. `api` is the API endpoint of the node. If `api` is
-   * undefined, only Kafka listeners get a real port.
+   * Wraps the simulated network `inner`, so that listeners get a real port in addition to their simulated endpoint.
+   * `api` is the API endpoint of the node. If `api` is undefined, only Kafka listeners get a real port.
    */
   networkOf(machine: SimulatedProcess | undefined, inner: Network, api?: string): Network {
     const opened = async (listener: Listener, endpoint: string, open: OpenListener): Promise<Listener> =>
