@@ -1,6 +1,6 @@
 /**
  * Applies the retention settings of topics to the logs of a broker. The replica manager calls `applyRetention` from a
- * timer. This file decides which segments expire; `retentionStart` contains the rules for size and age.
+ * timer. `retentionStart` in `storage/log/settings.ts` contains the rules for size and age.
  *
  * No segment is deleted at once. The leader first replicates the new log start offset, so that a later leader cannot
  * serve the deleted records. When all in-sync replicas have stored this offset, each replica deletes its segments below
