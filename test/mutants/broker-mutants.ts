@@ -10,7 +10,7 @@ type Plan = Pick<Mutant, 'id' | 'bug' | 'find' | 'replace' | 'breaks'>;
 const plans: readonly Plan[] = [
   {
     id: 'L01',
-    bug: 'a broker takes the registration of its former life for its own',
+    bug: 'a broker treats the registration of its previous process as its own',
     find: 'const isOwn = registration?.incarnation === this.#options.incarnation;',
     replace: 'const isOurs = shown !== undefined;',
     breaks: /treats a registration from an earlier start/,
@@ -31,7 +31,7 @@ const plans: readonly Plan[] = [
   },
   {
     id: 'L04',
-    bug: 'a broker goes before it has seen that others lead what it led',
+    bug: 'a broker stops before it has seen that other brokers lead its partitions',
     find: 'const isDone = doneAt !== undefined && this.#revision !== undefined && this.#revision >= doneAt;',
     replace: 'const isSeen = seenFrom !== undefined;',
     breaks: /moves its leaderships away, waits for the metadata/,
@@ -52,7 +52,7 @@ const plans: readonly Plan[] = [
   },
   {
     id: 'L07',
-    bug: 'a stopping broker takes the response to an earlier heartbeat for the one to its last',
+    bug: 'a stopping broker treats an earlier heartbeat response as the response to its final heartbeat',
     find: "if (this.#phase.name === 'leaving' && this.#phase.hasSentLeaving) this.#finishShutdown();",
     replace: "if (this.#phase.name === 'leaving') this.#finishShutdown();",
     breaks: /sends the final heartbeat only after/,

@@ -57,7 +57,7 @@ const ofReading: readonly Plan[] = [
   },
   {
     id: 'RC08',
-    bug: 'a nearby replica with a shorter log counts as a loss',
+    bug: 'the consumer reports lost records when a nearby replica has a shorter log',
     find: 'if (wasNear) {',
     replace: 'if (wasNear && error.retriable) {',
     breaks: /a replica nearby|R1: a nearby replica continues/,

@@ -67,7 +67,7 @@ const plans: readonly Plan[] = [
   },
   {
     id: 'D08',
-    bug: 'a core that answers its own events blocks the event loop forever',
+    bug: 'a core that always produces new events for itself blocks the event loop forever',
     file: driver,
     find: 'if (steps === this.#options.limits.stepsPerTurnMax) {',
     replace: 'if (steps === 1_000_000) {',

@@ -81,7 +81,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     id: 'GR05',
-    bug: 'decisions of a failed write stay in memory',
+    bug: 'the coordinator does not roll back its in-memory state after a failed write',
     file: 'src/group/coordinator.ts',
     find: `      edit.rollBack();
 `,
@@ -195,7 +195,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     id: 'GR18',
-    bug: 'the log does not contain that the members of a classic group have to join again after a member has left',
+    bug: 'the log does not record that a classic group must rebalance after a member has left',
     file: 'src/group/classic.ts',
     find: "phase: 'preparing', leader, members }",
     replace: 'leader, members }',
@@ -331,7 +331,7 @@ export const groupMutants: readonly Mutant[] = [
   },
   {
     id: 'GR29',
-    bug: 'the time without groups extends the session of the first member',
+    bug: 'the time in which the coordinator had no groups extends the session of the first member',
     file: 'src/group/member-timeouts.ts',
     find: 'Math.min(nowMs, timers.lastHeartbeatMs + pausedMs)',
     replace: 'timers.lastHeartbeatMs + pausedMs',

@@ -203,7 +203,7 @@ const plans: readonly Plan[] = [
   {
     id: 'LG37',
     by: 'log/io-cost',
-    bug: 'a durable write that waits for its turn does not include batches that arrive meanwhile',
+    bug: 'a queued durable write does not include batches that arrive while it waits',
     file: 'src/storage/log/writer.ts',
     find: 'flushes.isFree &&',
     replace: '',

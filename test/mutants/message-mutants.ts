@@ -42,7 +42,7 @@ export const messageMutants: readonly Mutant[] = [
   },
   {
     id: 'MSG05',
-    bug: 'a follower crashes when it must truncate its log behind its end',
+    bug: 'a follower crashes when it must truncate to an offset beyond its log end offset',
     file: 'src/partition/follower.ts',
     find: 'if (newEnd >= log.logEndOffset || !mayGiveUpFrom(core, newEnd)) {',
     replace: 'if (!mayGiveUpFrom(core, newEnd)) {',

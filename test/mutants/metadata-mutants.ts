@@ -361,7 +361,7 @@ export const metadataMutants: readonly Mutant[] = [
   },
   {
     id: 'MD-drain',
-    bug: 'a broker counts as a possible receiver of a partition of which it already has a replica',
+    bug: 'a broker counts as a reassignment target for a partition although it already has a replica of it',
     file: 'src/metadata/move-scheduler.ts',
     find: 'receivers.every(({ brokerId }) => target.includes(brokerId))',
     replace: 'receivers.length === 0',
@@ -390,7 +390,7 @@ export const metadataMutants: readonly Mutant[] = [
   },
   {
     id: 'MD37',
-    bug: 'a cluster returns from a permanent feature level',
+    bug: 'a permanent feature level can be downgraded',
     file: 'src/metadata/decide-configs.ts',
     find: '!(allowDowngrade && canLower(definition, current))',
     replace: '!(allowDowngrade && canLower(definition, 0))',
@@ -491,7 +491,7 @@ export const metadataMutants: readonly Mutant[] = [
   },
   {
     id: 'EL06',
-    bug: 'a predicted move copies no records if the partition has a new leader',
+    bug: 'a reassignment plan estimates zero bytes to copy if the partition has a new leader',
     file: 'src/metadata/move-scheduler.ts',
     find: 'for (const { logBytes } of reports.values()) {',
     replace: 'for (const { logBytes } of [...reports.values()].slice(reports.size)) {',

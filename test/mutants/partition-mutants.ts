@@ -71,7 +71,7 @@ export const partitionMutants: readonly Mutant[] = [
   },
   {
     id: 'X28',
-    bug: 'a broker joins the in-sync set by what it confirmed in an earlier registration (KIP-903)',
+    bug: 'a broker joins the in-sync set based on offsets that it confirmed in an earlier broker epoch (KIP-903)',
     file: 'src/partition/follower-progress.ts',
     find: 'return brokerEpoch === this.#replica.brokerEpoch && placedAt === this.#replica.placedAt;',
     replace: 'return placedAt === this.#replica.placedAt;',
@@ -201,7 +201,7 @@ export const partitionMutants: readonly Mutant[] = [
   },
   {
     id: 'P-generation',
-    bug: 'a report of the log from before a truncation counts',
+    bug: 'a log progress report from before a truncation is accepted',
     file: 'src/partition/log-state.ts',
     find: "if (generation !== this.#generation || this.#state !== 'open') return;",
     replace: "if (generation < 0 || this.#state !== 'open') return;",
@@ -223,7 +223,7 @@ export const partitionMutants: readonly Mutant[] = [
   },
   {
     id: 'P-produce-share',
-    bug: 'one client can use all places for delayed produce requests',
+    bug: 'one client can use the whole limit for delayed produce requests',
     file: 'src/partition/delayed-requests.ts',
     find: 'client === undefined ? 0 : this.#byClient.usedBy(client)',
     replace: 'client === undefined ? 0 : 0',
@@ -262,7 +262,7 @@ export const partitionMutants: readonly Mutant[] = [
   },
   {
     id: 'P-lost-answer',
-    bug: 'a proposal with an unknown outcome no longer counts',
+    bug: 'the leader discards a proposed change of the in-sync set although its outcome is unknown',
     file: 'src/partition/roles.ts',
     find: 'else if (!this.#isUncertain) this.#proposed.clear();',
     replace: 'this.#proposed.clear();',
@@ -334,7 +334,7 @@ export const partitionMutants: readonly Mutant[] = [
   },
   {
     id: 'P-old-report',
-    bug: 'a failed replica joins the in-sync set by what it confirmed before',
+    bug: 'a failed replica joins the in-sync set based on offsets that it confirmed before the failure',
     file: 'src/partition/follower-progress.ts',
     find: `  onRemovedFromInSync(): void {
     this.confirmed = undefined;`,

@@ -203,7 +203,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     id: 'X21',
-    bug: 'the end of a write marks entries as durable that have replaced the written ones',
+    bug: 'a completed write marks entries as durable although they replaced the entries that it wrote',
     file: 'src/raft/persistence.ts',
     find: `    const { end } = done;
     assert(this.#termAt(end.index) === end.term, 'a completed write must still be in the log', () => ({ end }));
@@ -234,7 +234,7 @@ export const raftMutants: readonly Mutant[] = [
   },
   {
     id: 'N02',
-    bug: 'a voter that alone has the entry of its own removal does not start an election',
+    bug: 'a voter does not start an election although only its log has the entry that removes it',
     file: 'src/raft/election.ts',
     find: 'if (!core.mayCampaign) {',
     replace: 'if (!core.isVoter) {',

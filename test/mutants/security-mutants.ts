@@ -448,7 +448,7 @@ export const securityMutants: readonly Mutant[] = [
   },
   {
     id: 'SEC66',
-    bug: 'a stream through a node without a vote continues after the ACL of its client was deleted',
+    bug: 'a stream through a non-voting node continues after the ACL of its client was deleted',
     file: 'src/api/server/relay.ts',
     find: 'if (allowed.ok) responses',
     replace: 'if (allowed.ok || !isOver) responses',
@@ -999,7 +999,7 @@ export const securityMutants: readonly Mutant[] = [
   },
   {
     id: 'SEC156',
-    bug: 'a user can park a call until its revocation',
+    bug: 'a user can make a call wait for a future revision, so that it is served after the user is revoked',
     file: 'src/api/metadata/client.ts',
     find: 'isUserAhead && current.value < wanted',
     replace: 'false',

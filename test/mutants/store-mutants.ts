@@ -301,7 +301,7 @@ const plans: readonly Plan[] = [
   {
     id: 'ST34',
     by: 'directory',
-    bug: 'a log folder that returns does not get its old directory id back',
+    bug: 'a log folder that was missing and is available again does not get its old directory id back',
     file: identity,
     find: 'if (isReturned) await this.#replaceMeta({ ...this.#meta, directoryId: copy.value.directoryId });',
     replace: '',

@@ -87,7 +87,7 @@ export const transactionMutants: readonly Mutant[] = [
   },
   {
     id: 'X62',
-    bug: 'an outdated question about a missing marker ends the next transaction of the producer',
+    bug: 'an outdated request for a missing marker ends the next transaction of the producer',
     file: 'src/broker/transaction/coordinators.ts',
     find: '      if (start !== undefined && openSince !== undefined && start.firstOffset !== openSince) return;\n',
     replace: '',

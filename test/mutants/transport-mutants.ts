@@ -72,7 +72,7 @@ const plans: readonly Plan[] = [
   },
   {
     id: 'T11',
-    bug: 'the push that was read first is sent first, in any order of requests',
+    bug: 'pushes are sent in the order in which their reads complete, not in request order',
     file: 'src/broker/replication/push-queue.ts',
     find: "for (let push = this.#reading[0]; push?.state === 'read'; push = this.#reading[0]) {",
     replace: `this.#reading.sort((a, b) => Number(b.state === 'read') - Number(a.state === 'read'));
@@ -113,7 +113,7 @@ const plans: readonly Plan[] = [
   },
   {
     id: 'T17',
-    bug: 'positions beyond 2^53-1 are taken as they come',
+    bug: 'offsets above 2^53-1 are accepted without validation',
     file: 'src/wire/api/log-values.ts',
     find: 'return valueOrFail(field, parseOffset(value ?? 0));',
     replace: 'return (value ?? 0) as Offset;',
