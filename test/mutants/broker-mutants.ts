@@ -12,7 +12,7 @@ const plans: readonly Plan[] = [
     id: 'L01',
     bug: 'a broker treats the registration of its previous process as its own',
     find: 'const isOwn = registration?.incarnation === this.#options.incarnation;',
-    replace: 'const isOurs = shown !== undefined;',
+    replace: 'const isOwn = registration !== undefined;',
     breaks: /treats a registration from an earlier start/,
   },
   {
@@ -33,7 +33,7 @@ const plans: readonly Plan[] = [
     id: 'L04',
     bug: 'a broker stops before it has seen that other brokers lead its partitions',
     find: 'const isDone = doneAt !== undefined && this.#revision !== undefined && this.#revision >= doneAt;',
-    replace: 'const isSeen = seenFrom !== undefined;',
+    replace: 'const isDone = doneAt !== undefined;',
     breaks: /moves its leaderships away, waits for the metadata/,
   },
   {

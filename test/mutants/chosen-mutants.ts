@@ -317,7 +317,7 @@ export const chosenMutants: readonly Mutant[] = [
     bug: 'the marker of unflushed records is never removed',
     file: 'src/broker/replication/unflushed-marker.ts',
     find: 'if (isNeeded === this.#exists) return;',
-    replace: 'if (isNeeded === this.#exists || !isWanted) return;',
+    replace: 'if (isNeeded === this.#exists || !isNeeded) return;',
     tests: ['test/node/replicated-topic.test.ts'],
     breaks: /after a change to flushed, power/,
   },

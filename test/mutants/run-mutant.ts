@@ -68,11 +68,15 @@ function runSeeds(folder: string, scenario: string, limits: MutantLimits): Promi
   return runIn(folder, [...argv, '--workers', '1', '--stop-at-first'], limits.seedsMsMax);
 }
 
-/** A failure counts only if it matches `breaks`. A type error in the replacement therefore does not count. */
+/**
+ * A failure counts only if it matches `breaks`. A ReferenceError never counts, because it shows that the replacement
+ * uses a name that no longer exists.
+ */
 function judge(mutant: Mutant, outcome: RunOutcome, killerOf: (output: string, breaks: RegExp) => Killer): Verdict {
   if (outcome.exitCode === 0 && !outcome.timedOut) return { type: 'survived' };
   // The verbose report also lists tests that passed or were skipped.
   const output = outcome.output.replaceAll(/^\s*[✓·↓].*$/gm, '');
+  if (output.includes('ReferenceError')) return { type: 'wrong-reason', output };
   if (mutant.breaks.test(output)) return { type: 'killed', ...killerOf(output, mutant.breaks) };
   return { type: 'wrong-reason', output };
 }

@@ -172,7 +172,7 @@ export const securityMutants: readonly Mutant[] = [
     bug: 'messages before the check of a password have no memory limit',
     file: 'src/api/security/logins.ts',
     find: 'if (!budget.reserve(network, bytes)) decide(refused(tooManyEarlyBytes));',
-    replace: 'budget.reserve(host, bytes);',
+    replace: 'budget.reserve(network, bytes);',
     tests: ['test/api/logins.test.ts'],
     breaks: /cannot fill the memory with large messages/,
   },
