@@ -170,7 +170,7 @@ export class CatchUpThrottle {
   #share = shareMin;
   #slowShare = 0;
   #hasDecreased = false;
-  /** Bytes that were sent and appended during recent catch-up, and its duration without pauses. */
+  /** Bytes that were sent and appended during recent catch-up. `ms` is the duration of this catch-up, without pauses. */
   readonly #measured = { sent: 0, appended: 0, ms: 0 };
 
   constructor(options: CatchUpThrottleOptions) {
@@ -196,8 +196,8 @@ export class CatchUpThrottle {
    */
   get rate(): { readonly bytesPerSecondMax: number; readonly measuredBytesPerSecond: number | undefined } {
     const { sent, appended, ms } = this.#measured;
-    // The limit leaves at least a third of the sent bytes for old records. If the broker could not reach the limit for
-    // a while, the difference can be smaller or negative, and would predict endless moves after the overload has ended.
+    // An overloaded broker can send fewer bytes than producers add. A rate of 0 would make `--plan` predict endless
+    // moves, even after the overload has ended. At least a third of the sent bytes therefore counts as progress.
     const bytes = sent - Math.min(appended, sent / appendedRatioMin);
     const measuredBytesPerSecond = ms === 0 ? undefined : Math.round((1000 * bytes) / ms);
     return { bytesPerSecondMax: this.#options.bytesPerSecondMax(), measuredBytesPerSecond };

@@ -321,7 +321,7 @@ export async function restoreBackup(context: CommandContext, folder: string, opt
   });
 }
 
-/** More brokers than this are no reason to recommend more replicas. */
+/** The notice recommends at most this many replicas, even if the cluster has more brokers. */
 const recommendedReplicasMax = 3;
 
 function warnFewReplicas({ terminal }: CommandContext, topics: readonly TopicBackup[], brokerCount: number): void {

@@ -93,7 +93,7 @@ class UnfinishedRecords {
     const lowest = partition === this.#partition ? this.#offset : this.#others.get(partition);
     if (lowest !== undefined) {
       if (lowest <= record.offset) return record;
-      // After an unclean election, a batch can continue below the offset of its first record.
+      // After an unclean election, the next record can have a lower offset than the records that were already taken.
       partition.unfinished.finish(lowest);
     }
     partition.unfinished.add(record.offset);
@@ -502,7 +502,10 @@ export class Consumer<Item extends ConsumedRecord = ConsumedRecord> implements C
   }
 }
 
-/** Takes each epoch from the record, because the log may have a different record at that offset by now (R4). */
+/**
+ * Returns the offsets to commit. Each epoch comes from the consumed record, because an unclean election may have
+ * replaced this record in the log (R4).
+ */
 function offsetsOf(ranges: RecordRanges): readonly PartitionOffset[] {
   return Array.from(ranges, ([{ place }, { last }]) => ({
     ...place,

@@ -272,8 +272,8 @@ export class PartitionFetchState {
   }
 
   /**
-   * Returns true while the core waits for a newer leader. R4: a leader below the committed epoch is stale, and its
-   * shorter log would cause a false report of lost records.
+   * Returns true while the core waits for a newer leader. R4: a leader is stale if its epoch is lower than the
+   * committed epoch. The log of a stale leader can be too short, which would cause a false report of lost records.
    */
   #waitForEpoch({ leaderEpoch }: PartitionLeader, nowMs: number): boolean {
     const isStale = this.#epoch !== undefined && this.#epoch > leaderEpoch;

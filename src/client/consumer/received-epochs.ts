@@ -28,7 +28,7 @@ export class ReceivedEpochs {
     return this.#ranges.find(({ from, to }) => from < position && position <= to)?.epoch;
   }
 
-  /** Returns the offset at which `epoch` ends in the received log. A record of `epoch` at or after it was lost. */
+  /** Returns the end offset of `epoch`. If a record of `epoch` has this offset or a higher one, the record was lost. */
   endOf(epoch: LeaderEpoch): number {
     // The search starts at the end, because the first range can have a committed epoch that is too large.
     const at = this.#ranges.findLastIndex((range) => range.epoch <= epoch);
